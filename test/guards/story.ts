@@ -5,7 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 import { guards as maintenance } from "./maintenance.ts";
 import { guards as moves } from "./moves.ts";
 
-const [table, story] = ["kv/private-keys", "world/story/story"];
+const [table, story, crowd] = ["kv/private-keys", "world/story/story", "world/story/crowd"];
 
 /** These have tests of their own. The twin must find them too, without an assertion that was written for them. */
 const forTheTwin = [
@@ -40,4 +40,18 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "turn is listed": [table, '...running, shown: "below"', "...running", story, ""],
   "common prefix": ["cluster/access/receipt-keys", "access.prefixes.length < 2", "true", story, ""],
+  "restore hides a neighbour's unfinished one": [
+    "backup/restore/progress",
+    "(prefix === emptyDigest || prefix === other.prefix)",
+    "true",
+    crowd,
+    "",
+  ],
+  "export has a receipt without its writes": [
+    "cli/raft-store",
+    "Buffer.from(companions).toString(), revision)",
+    "Buffer.from(companions).toString(), wanted)",
+    crowd,
+    "",
+  ],
 };

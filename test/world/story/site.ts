@@ -171,6 +171,13 @@ export class Site extends World {
     await this.update(strategy);
   }
 
+  /** Ends the Worker's isolate and restarts the objects. An outage can lose the end of a connection, which the network never notices. */
+  async restart(): Promise<void> {
+    this.serving.isolate.end();
+    this.serving = this.startWorker();
+    await this.deploy(500);
+  }
+
   connect(options: ConnectOptions): RaftClient {
     return this.recording(this.code.clients.connect({ ...options, url, fetch: (to, init) => this.fetch(to, init) }));
   }
@@ -197,9 +204,16 @@ export class Site extends World {
     });
   }
 
-  /** Runs a command with `API_TOKEN`, and returns what it has printed. Throws unless it exits with 0. */
-  async raftctl(line: string): Promise<string> {
-    using _ = vi.spyOn(globalThis, "fetch").mockImplementation((to, init) => this.fetch(to as string, init ?? {}));
+  /**
+   * Runs a command with `API_TOKEN`, and returns what it has printed. Throws unless it exits with 0.
+   *
+   * @param beforeRequest each request of the command waits for it
+   */
+  async raftctl(line: string, beforeRequest?: () => Promise<unknown>): Promise<string> {
+    using _ = vi.spyOn(globalThis, "fetch").mockImplementation(async (to, init) => {
+      if (beforeRequest) await beforeRequest();
+      return await this.fetch(to as string, init ?? {});
+    });
     using write = vi.spyOn(Output.prototype, "write").mockResolvedValue();
     using note = vi.spyOn(Output.prototype, "note").mockReturnValue();
     using __ = this.waitingForFiles();

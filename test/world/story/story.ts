@@ -71,7 +71,8 @@ export class Story implements Stage {
   }
 
   async admit(tenant: Tenant): Promise<void> {
-    const rights = [`--groups ${tenant.home.group}*`, ...tenant.prefixes.map((prefix) => `--prefix ${prefix}`)];
+    const [family] = tenant.home.group.split("-");
+    const rights = [`--groups ${family}*`, ...tenant.prefixes.map((prefix) => `--prefix ${prefix}`)];
     tenant.token = tokenIn(
       await this.site.raftctl(`token create ${tenant.name} --role writer ${rights.join(" ")} --json`),
     );
@@ -115,6 +116,11 @@ export class Story implements Stage {
     await Promise.all([...this.tenants, ...this.guests].map((one) => one.audit()));
   }
 
+  /** The group that has the tenant's keys in the operated deployment. */
+  groupOf(tenant: Tenant): string {
+    return this.groups.get(tenant) ?? assert.fail(tenant.name);
+  }
+
   /** The tenants whose keys are in the same group as this one's. */
   sharing(tenant: Tenant): Tenant[] {
     return this.tenants.filter((other) => this.groups.get(other) === this.groups.get(tenant));
@@ -124,6 +130,7 @@ export class Story implements Stage {
   rehome(tenant: Tenant, home: Home): void {
     this.groups.set(tenant, groupOf({ name: tenant.name, home }));
     tenant.past.restores += 1;
+    tenant.past.moves += 1;
     if (!this.isTwin) tenant.home = home;
   }
 }

@@ -31,11 +31,11 @@ export class Tenant {
   readonly prefix: string;
   /** Those of its first token. */
   readonly prefixes: readonly string[];
-  readonly past = { restores: 0, imports: 0 };
+  readonly past = { restores: 0, moves: 0, imports: 0 };
   home: Home;
   token = "";
-  private readonly secret: string;
-  private readonly stage: Stage;
+  protected readonly secret: string;
+  protected readonly stage: Stage;
   private readonly ledger: { readonly feature: string; readonly at: string; readonly revisit: Revisit }[] = [];
 
   constructor(name: string, prefixes: readonly string[], home: Home, stage: Stage) {

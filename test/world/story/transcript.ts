@@ -13,7 +13,7 @@ export const exceptions = {
   "Revisions can jump upward": ["revision", "modRevision", "createRevision"],
   "Restored keys are written anew": ["version", "updatedAt"],
   "A restore undoes later work": [],
-  "Running work stays behind": [],
+  "Running work stays behind": ["lease"],
   "An import carries no revisions": [],
   "An upgrade can correct results": [],
 } as const;
@@ -24,7 +24,7 @@ const freeFields = new Set<string>([...Object.values(exceptions).flat(), ...cloc
 
 function comparable(field: string, value: unknown): unknown {
   if (freeFields.has(field)) return typeof value;
-  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+  if (value instanceof Uint8Array) return new TextDecoder("latin1").decode(value);
   return value instanceof Error ? { threw: "code" in value ? value.code : value.message } : value;
 }
 
@@ -36,7 +36,9 @@ export class Transcript {
   add(place: string, seen: unknown): void {
     if (this.isPaused) return;
     const name = `${this.chapter}: ${place}`;
-    this.places.set(name, [...this.at(name), JSON.stringify(seen, comparable)]);
+    const lines = this.places.get(name) ?? [];
+    lines.push(JSON.stringify(seen, comparable));
+    this.places.set(name, lines);
   }
 
   async without(work: () => Promise<unknown>): Promise<void> {
