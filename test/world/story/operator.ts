@@ -13,6 +13,8 @@ import type { Transcript } from "./transcript.ts";
 
 /** The manual asks for a time some seconds away from a change, because clocks can lag. */
 const marginMs = 1500;
+/** The newest format of the releases that the story begins with. A deployment that rolls its nodes back must not have raised it. */
+const formerFormat = "0.5";
 /** The features whose users hold revisions. */
 const numbered = ["fence", "etag", "cache"];
 
@@ -209,7 +211,7 @@ export async function tellStory(
     name: "first",
     code,
     isClosed: false,
-    ...(isTwin && { layout: { regions: ["weur"] } }),
+    ...(isTwin ? { layout: { regions: ["weur"] } } : { format: formerFormat }),
   });
   const story = Object.assign(new Story(first, seed, folder, isTwin), { isEarly });
   const later = story.random.shuffle(Object.entries(operations));
@@ -230,7 +232,8 @@ export async function tellStory(
     await play(first, () => begin().then(finish));
   } else {
     await play(first, begin);
-    story.enter(new Site({ ...shared, name: "second", code: presentCode, isClosed: true }));
+    const format = isEarly ? {} : { format: formerFormat };
+    story.enter(new Site({ ...shared, ...format, name: "second", code: presentCode, isClosed: true }));
     await play(story.site, finish);
   }
   return { usage: shared.usage, transcript: story.transcript };
