@@ -264,7 +264,7 @@ export class Site extends World {
     return { isolate: new Isolate(name, env, this.timeline, this.code.worker.app()), env };
   }
 
-  private async fetch(
+  async fetch(
     to: string,
     { method = "GET", headers = {}, body = null, signal = null }: RequestInit,
   ): Promise<Response> {
