@@ -1,4 +1,4 @@
-/** The faults of a collection's update in 0.5.0 and 0.6.0, which the generated cases of its law must find. */
+/** The faults of a collection's update in 0.5.0 to 0.7.0, which the generated cases of its law must find. */
 
 import type { Guard } from "../support/guard-mutants.ts";
 
@@ -17,18 +17,19 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "new element inherits by position": [
     matching,
-    "for (const part of parts) pair(part, sourceOf(part));",
-    "if (parts.length === olds.length) for (const [at, part] of parts.entries()) this.#take(part, olds[at]);",
+    "this.#pair(freeGroups(indexOf, made, read));",
+    "this.#pair(freeGroups(indexOf, made, stored));",
     ...law,
   ],
-  "spread element loses its fields": [matching, "old.parts.size > 0 && isCopied(old)", "false", ...law],
+  "spread element loses its fields": [matching, "this.#guess(made, read, isAlone);", "", ...law],
   "elements with one fallback share an origin": [
     origins,
     "this.#known.set(copy, old);",
     "this.#known.set(copy, [...this.#known.values()].find((one) => one.value === value) ?? old);",
     ...law,
   ],
-  "id is found only in its own array": [matching, "this.#matchMoved(true);", "", ...law],
+  "id is found only in its own array": [matching, "this.#pair(freeGroups(idOf, copies, gone));", "", ...law],
+  "id passes data to another kind": [matching, "isKind(part, kind[0] ?? part)", "true", ...law],
   "untouched number is rounded": [update, "parseExactly(entry.text())", "stored", ...law],
   "computed field is compared by position": [update, "!origins.isOverwritten(after, path)", "false", ...law],
 };

@@ -115,10 +115,13 @@ const keepingNames = {
   cloneCard: inCard((card) => JSON.parse(JSON.stringify(card))),
 };
 const rename = inCard((card, { name }) => ({ ...card, name }));
-/** Without other elements to compare the reads with, a renamed copy may as well be a new element. */
-const renameAmongOthers: Change = (board, ...rest) => (board.open.length > 1 ? rename(board, ...rest) : board);
+const renameAll = inOpen((list) => list.map((card: Any) => ({ ...card, name: `${card.name.trim()}!` })));
+const moveGaining = moving((card) => ({ ...card, box: card.box ?? { size: 9 } }));
 const replaceBySimilar = inCard((_, fresh) => ({ ...fresh, count: 1, color: "red", price: 1, box: { size: 1 } }));
 const everyChange = { ...withoutCopies, ...keepingNames, rename };
+
+const { moveCopy: _moved, ...inPlace } = keepingNames;
+const spreads = { ...inPlace, remove: withoutCopies.remove, reverse: withoutCopies.reverse, rename, renameAll };
 
 const pinning =
   (copy: (card: Any) => Any): Change =>
@@ -137,6 +140,14 @@ const renumbering = {
   reuseId: inCard(({ id }, fresh) => ({ ...fresh, id })),
 };
 const copyField = (board: Any) => ({ ...board, live: board.pinned === null ? null : { ...board.pinned } });
+const literalOfSibling = ({ pinned, ...board }: Any) => {
+  const { name, count, color, price } = pinned ?? {};
+  return { ...board, pinned, live: pinned === null ? null : { name, count, color, price } };
+};
+const orderOfCard: Change = (board, at) => ({
+  ...board,
+  orders: [...board.orders, ...board.open.splice(at, 1).map(({ id }: Any) => ({ id, cents: 100 }))],
+});
 const afterReading =
   (change: Change): Change =>
   (board, ...rest) => {
@@ -149,14 +160,16 @@ interface Law {
   readonly maxSteps?: number;
   readonly hasIds?: boolean;
   readonly hasFields?: boolean;
-  readonly mayWarn?: boolean;
+  /** `silent`: it equals the change of the stored JSON without a warning. `equal`: it may warn. `either`: it equals it or warns. */
+  readonly promise: "silent" | "equal" | "either";
 }
 
 async function expectLaw(law: Law, schema: StandardSchema, settle = (list: Any[]) => list): Promise<void> {
-  const { changes, maxSteps = 4, hasIds = false, mayWarn = false } = law;
+  const { changes, maxSteps = 4, hasIds = false, promise } = law;
   const step = fc.tuple(fc.constantFrom(...Object.keys(changes)), fc.nat(2));
   const numbered = (card: Any, id: number) => ({ ...(hasIds && { id }), ...card, name: card.name + id });
   const settled = (board: Any) => ({ ...board, open: settle(board.open), done: settle(board.done) });
+  let compared = 0;
   const property = fc.asyncProperty(
     cards,
     cards,
@@ -165,61 +178,94 @@ async function expectLaw(law: Law, schema: StandardSchema, settle = (list: Any[]
       const all = [...open, ...done].map(numbered);
       const stored = settled({ open: all.slice(0, open.length), done: all.slice(open.length), hidden: "#1e3" });
       if (law.hasFields) for (const name of ["pinned", "live"]) stored[name] = stored.done.pop() ?? null;
+      if (law.hasFields) stored.orders = [];
       const change = (first: Any) =>
         steps.reduce((board, [name, at], count) => {
           return changes[name]?.(board, at, numbered({ name: "aa", count: 20, color: "gray", price: 7 }, 10 + count));
         }, first);
       const { json, warnings } = await updated(schema, stored, change);
-      // A case that warns is replaced by another one. The property fails if a third of the cases warn.
-      fc.pre(!mayWarn || warnings.length === 0);
-      expect({ json, warnings }).toEqual({ json: settled(change(structuredClone(stored))), warnings: [] });
+      if (promise === "either" && warnings.length > 0) return;
+      expect(json).toEqual(settled(change(structuredClone(stored))));
+      expect(promise === "silent" ? warnings : []).toEqual([]);
+      compared += 1;
     },
   );
-  await fc.assert(property, { seed: 1, numRuns: isLong ? 1000 : 60, maxSkipsPerRun: 0.5 });
+  await fc.assert(property, { seed: 1, numRuns: isLong ? 1000 : 60 });
+  // An update that always warned would keep the law too.
+  expect(compared).toBeGreaterThan(15);
 }
 
 describe.each(schemas.map(([name, schema, settle]) => ({ name, schema, settle })))(
   "with $name",
   ({ schema, settle }) => {
     test.each<[string, Law]>([
-      ["any changes of elements with ids", { changes: { ...everyChange, replaceBySimilar }, hasIds: true }],
+      ["any changes without copies", { changes: withoutCopies, promise: "silent" }],
+      ["any spreads of elements with ids", { changes: spreads, hasIds: true, promise: "silent" }],
+      [
+        "any changes of elements with ids",
+        { changes: { ...everyChange, moveGaining, replaceBySimilar }, hasIds: true, promise: "equal" },
+      ],
       [
         "any one change of elements without ids",
-        { changes: { ...everyChange, rename: renameAmongOthers, replaceBySimilar }, maxSteps: 1 },
+        { changes: { ...everyChange, moveGaining, replaceBySimilar }, maxSteps: 1, promise: "equal" },
       ],
-      ["any changes of elements without ids, unless it warns", { changes: everyChange, mayWarn: true }],
+      [
+        "any changes of elements without ids, unless it warns",
+        { changes: everyChange, maxSteps: 3, promise: "either" },
+      ],
     ])("an update equals the change of the stored JSON for %s", (_, law) => expectLaw(law, schema, settle));
   },
 );
 
 test.each<[string, Law]>([
-  ["moves of objects with ids", { changes: { ...everyChange, ...throughFields }, hasIds: true }],
-  ["a copy of a field with an id", { changes: { copyField }, hasIds: true, maxSteps: 1 }],
-  ["a copy of a field, unless it warns", { changes: { ...throughFields, copyField }, maxSteps: 1, mayWarn: true }],
+  ["moves of objects with ids", { changes: { ...everyChange, ...throughFields }, hasIds: true, promise: "equal" }],
+  ["a copy of a field with an id", { changes: { copyField }, hasIds: true, maxSteps: 1, promise: "equal" }],
   [
-    "a change after reading everything, unless it warns",
-    {
-      changes: { replace: afterReading(replaceBySimilar), spread: afterReading(keepingNames.spread) },
-      maxSteps: 1,
-      mayWarn: true,
-    },
+    "an id that an object of another kind has had",
+    { changes: { orderOfCard, clone: keepingNames.clone }, hasIds: true, promise: "equal" },
   ],
   [
-    "renumbered ids, unless it warns",
-    { changes: { ...withoutCopies, ...renumbering }, hasIds: true, maxSteps: 1, mayWarn: true },
+    "copies of fields and literals from a sibling, unless it warns",
+    { changes: { ...withoutCopies, ...throughFields, copyField, literalOfSibling }, maxSteps: 2, promise: "either" },
+  ],
+  [
+    "changes of texts after reading everything, unless it warns",
+    {
+      changes: { ...withoutCopies, replace: afterReading(replaceBySimilar), rename: afterReading(rename), renameAll },
+      maxSteps: 2,
+      promise: "either",
+    },
   ],
 ])("with nullable fields, an update equals the change of the stored JSON for %s", (_, law) =>
   expectLaw(
     { ...law, hasFields: true },
-    boardOf(z.array(zodCard)).extend({ pinned: zodCard.nullable(), live: zodCard.nullable() }),
+    boardOf(z.array(zodCard)).extend({
+      pinned: zodCard.nullable(),
+      live: zodCard.nullable(),
+      orders: z.array(z.object({ id: z.number(), cents: z.number() })),
+    }),
   ),
 );
 
 test("an update that makes no copies equals the change of the stored JSON, although elements read as one fallback object", async () => {
   const { assign: _, ...changes } = withoutCopies;
   const card = zodCard.extend({ color: z.enum(["green", "gray"]) });
-  await expectLaw({ changes }, boardOf(z.array(card.catch({ name: "unknown", count: 0, color: "gray", price: 0 }))));
+  await expectLaw(
+    { changes, promise: "silent" },
+    boardOf(z.array(card.catch({ name: "unknown", count: 0, color: "gray", price: 0 }))),
+  );
 });
+
+test("an id that is renumbered or reused in its array takes its hidden data along, and no other", () =>
+  fc.assert(
+    fc.asyncProperty(cards, fc.constantFrom(...Object.values(renumbering)), fc.nat(2), async (all, change, at) => {
+      const open = all.map((card, id) => ({ ...card, id }));
+      const fresh = { name: "new", count: 1, color: "red", price: 1 };
+      const { json } = await updated(schemas[0]![1], { open, done: [] }, (board) => change(board, at, fresh));
+      for (const { id, hidden } of json.open) expect(hidden).toBe(open[id]?.hidden);
+    }),
+    { seed: 1, numRuns: 60 },
+  ));
 
 const item = z.object({ sku: z.string(), count: z.number() });
 const items = z.array(item);
@@ -268,8 +314,8 @@ test.each<Case>([
     [{ ...tea, '1.0"': '\\" 1.0', far: "#1e999" }],
     (all) => all.map(counted),
   ],
-])("an update that %s keeps the hidden data without a warning", async (_, schema, stored, change) => {
-  expect(await updated(schema, stored, change)).toEqual({ json: change(structuredClone(stored)), warnings: [] });
+])("an update that %s keeps the hidden data", async (_, schema, stored, change) => {
+  expect((await updated(schema, stored, change)).json).toEqual(change(structuredClone(stored)));
 });
 
 const remedies = [expect.stringMatching(/`id`.*loose schema/)];
@@ -281,18 +327,6 @@ test.each<Case>([
     items,
     [tea, jam],
     (all) => all.toReversed().map((one: Any, count: number) => ({ ...one, count })),
-  ],
-  [
-    "replaces a field by a copy of another",
-    boardOf(item),
-    { open: tea, done: jam },
-    ({ done }) => ({ open: { ...done }, done }),
-  ],
-  [
-    "copies an object with one field over another",
-    boardOf(item.pick({ sku: true })),
-    { open: tea, done: jam },
-    ({ done }) => ({ open: { ...done }, done }),
   ],
   [
     "filters by every field, and appends a new element",
@@ -333,14 +367,22 @@ test.each<Case>([
     { open: tea, done: jam },
     ({ open, done }) => ({ open: { ...done }, done: { ...open } }),
   ],
-  [
-    "changes a list that the schema filters",
-    items.transform((all) => all.filter(({ count }) => count > 0)),
-    [tea, jam],
-    (all) => all.map(counted),
-  ],
 ])("an update that %s warns, and names the remedies", async (_, schema, stored, change) => {
   expect((await updated(schema, stored, change)).warnings).toEqual(remedies);
+});
+
+test("an update that changes a list which the schema filters warns of the dropped elements", async () => {
+  const schema = items.transform((all) => all.filter(({ count }) => count > 0));
+  const { warnings } = await updated(schema, [tea, jam], (all) => all.map(counted));
+  expect(warnings).toContainEqual(expect.stringMatching(/dropped what the schema leaves out.*`id`.*loose schema/));
+});
+
+test.each([
+  ["a spread", ({ open }: Any) => ({ ...open })],
+  ["a literal", ({ open }: Any) => ({ sku: open.sku, count: open.count })],
+])("a field that gets %s of its sibling keeps its own hidden data, takes none, and warns", async (_, fill) => {
+  const result = await updated(boardOf(item), { open: tea, done: jam }, (board) => ({ ...board, done: fill(board) }));
+  expect(result).toEqual({ json: { open: tea, done: { ...tea, note: jam.note } }, warnings: remedies });
 });
 
 test("with a loose schema, the function gets plain fields, and no copy causes a warning", async () => {
