@@ -321,8 +321,11 @@ const operations: Readonly<Record<string, (crowd: Crowd) => Promise<void>>> = {
 /** Lets the store become full when a restore has written so many keys. */
 function failingAfter(keys: number): Disposable {
   const { add } = Importer.prototype;
+  let left = keys;
   return vi.spyOn(Importer.prototype, "add").mockImplementation(async function (this: Importer, entries) {
-    await add.call(this, entries.slice(0, keys));
+    await add.call(this, entries.slice(0, left));
+    left -= entries.length;
+    if (left > 0) return;
     await this.flush();
     throw new ApiError("store_full", "The store is full.");
   });
