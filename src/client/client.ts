@@ -1,6 +1,5 @@
 /** The client: the methods of the store, over a URL or the binding `Raft`. */
 
-// The imports are grouped by folder. A bundle keeps their order, and related code compresses better side by side.
 import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainText } from "./base/arguments.ts";
 import { checkOpaque, jsonText } from "./base/json.ts";
 import { timeoutOf } from "./base/limit.ts";
@@ -9,10 +8,9 @@ import { partitionName } from "./base/partition-name.ts";
 import { partitionCount, partitionIndex, type Tenant } from "./base/partitions.ts";
 import { isWorkerd } from "./base/runtime.ts";
 import type * as types from "./base/types.ts";
-import { Api } from "./transport/api.ts";
-import { type ConnectOptions, connectOptions, fetchOf, namesNoStore } from "./transport/connect-options.ts";
-import { defaultUrl, isBinding, type RaftBinding, workerStore } from "./transport/default-store.ts";
-import { bindingUrl, type CallOptions, withAdvice } from "./transport/http.ts";
+import { Collection } from "./collections/collection.ts";
+import type { StandardSchema } from "./collections/collection-schema.ts";
+import type { CollectionOptions } from "./collections/collection-types.ts";
 import * as coordination from "./coordination/coordination.ts";
 import { type KeepOptions, type KeptLease, type KeptPlace, withLease } from "./coordination/kept-lease.ts";
 import { type Leadership, RaftObserver } from "./coordination/observer.ts";
@@ -27,8 +25,6 @@ import {
   resetLimit,
 } from "./coordination/rate-limit.ts";
 import { getTtl, setTtl } from "./coordination/ttl.ts";
-import { type InitialMessage, InitialWatch, type InitialWatchOptions, isInitial } from "./watches/initial-watch.ts";
-import { RaftWatch } from "./watches/watch.ts";
 import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./keys/copy.ts";
 import { readHistory, revert } from "./keys/history.ts";
 import { getMany, list, type Listing } from "./keys/reading.ts";
@@ -37,11 +33,14 @@ import { transaction, type TransactionOptions } from "./transactions/optimistic.
 import type { Transaction } from "./transactions/transaction.ts";
 import { TxnBuilder } from "./transactions/txn-builder.ts";
 import type { TypedTxnResult } from "./transactions/typed-txn.ts";
-import type { Sharing } from "./transactions/update-queue.ts";
 import { update, type Updated, updateEntry, type UpdateOptions } from "./transactions/update.ts";
-import type { StandardSchema } from "./collections/collection-schema.ts";
-import type { CollectionOptions } from "./collections/collection-types.ts";
-import { Collection } from "./collections/collection.ts";
+import type { Sharing } from "./transactions/update-queue.ts";
+import { Api } from "./transport/api.ts";
+import { type ConnectOptions, connectOptions, fetchOf, namesNoStore } from "./transport/connect-options.ts";
+import { defaultUrl, isBinding, type RaftBinding, workerStore } from "./transport/default-store.ts";
+import { bindingUrl, type CallOptions, withAdvice } from "./transport/http.ts";
+import { type InitialMessage, InitialWatch, type InitialWatchOptions, isInitial } from "./watches/initial-watch.ts";
+import { RaftWatch } from "./watches/watch.ts";
 
 const defaultTimeoutMs = 10_000;
 

@@ -8,7 +8,7 @@ import { doors, drawInput } from "../fuzz/inflated-input.ts";
 let cluster: CappedCluster;
 
 beforeAll(async () => {
-  cluster = await startCappedCluster();
+  cluster = await startCappedCluster("test/e2e/uploads-worker.ts");
 });
 afterAll(() => cluster.stop());
 
@@ -62,6 +62,15 @@ test("a large value keeps its length, although it is sent as a stream", async ()
   const response = await fetch(`${cluster.base}kv/large`);
   expect([response.headers.get("content-length"), (await response.text()).length]).toEqual(["300000", 300_000]);
 });
+
+test.each(["put", "transaction"].flatMap((call) => ["stream", "bytes", "blob"].map((form) => [call, form])))(
+  "the client's %s refuses 100 MiB as %s, and the process lives on",
+  async (call, form) => {
+    const path = `../../../upload/${call}?as=${form}`;
+    const door = { ...doors.find((one) => one.path === "txn")!, path };
+    expect(await cluster.send({ door, body: "", clients: 1 })).toEqual(["200 too_large"]);
+  },
+);
 
 test("a sample of `npm run fuzz:parsers` ends neither a request nor the process", async () => {
   const inputs = Array.from({ length: 12 }, (_, seed) => drawInput(seed, 200_000));

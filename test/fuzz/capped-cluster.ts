@@ -18,11 +18,12 @@ const flags = "MINIFLARE_WORKERD_V8_FLAGS";
 /** A socket need not answer, for example a message of blanks. */
 const silenceMs = 1000;
 
-export async function startCappedCluster(): Promise<CappedCluster> {
+/** @param entry another Worker that serves the store */
+export async function startCappedCluster(entry = "src/worker.ts"): Promise<CappedCluster> {
   const statePath = mkdtempSync(join(tmpdir(), "raft-capped-"));
   const before = process.env[flags];
   process.env[flags] = "--max-old-space-size=128";
-  const cluster = await startLocalCluster({ statePath, isCalm: true }).finally(() => {
+  const cluster = await startLocalCluster({ entry, statePath, isCalm: true }).finally(() => {
     if (before === undefined) Reflect.deleteProperty(process.env, flags);
     else process.env[flags] = before;
   });

@@ -5,6 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
+const order = "client/transactions/call-order";
 const [whole, hot, tokens] = ["world/transactions", "world/hot-key", "kv/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -19,6 +20,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "read in flight": ["transaction", "&& this.writes.size > 0", "&& false", whole, "forgotten"],
   "late write": ["transaction", "settlingTicks = 64", "settlingTicks = 0", whole, "forgotten"],
   "hidden NaN": ["transaction", '"field" in error.facts', "false", whole, "JSON lacks"],
+  "order of calls": ["call-order", "this.#queues.has(id) &&", "false &&", order, "one by one"],
   "shared reads": ["transaction", "ids.length === maxOperations", "ids.length === 1", whole, "begin together"],
   skip: ["update", "value === skip ||", "", whole, "can skip"],
   turns: ["turns", "lossesBeforeTurn = 2", "lossesBeforeTurn = 99", hot, "distant"],

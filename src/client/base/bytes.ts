@@ -8,12 +8,32 @@ const decoder = new TextDecoder(undefined, { fatal: false, ignoreBOM: true });
 /** The number of arguments of a call is limited. */
 const pieceBytes = 0x80_00;
 
+/** The store's limit. */
+export const maxValueBytes = 1024 * 1024;
+
 export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
 export function textOf(bytes: Uint8Array): string {
   return decoder.decode(bytes);
+}
+
+export function isBytes(value: unknown): value is Bytes {
+  return typeof value === "string" || value instanceof ArrayBuffer || ArrayBuffer.isView(value);
+}
+
+/** The number of bytes. A text with more characters than a value can have is not encoded, and gets that number instead. */
+export function lengthOf(value: Bytes): number {
+  if (typeof value !== "string") return value.byteLength;
+  return value.length > maxValueBytes ? value.length : utf8(value).length;
+}
+
+/** Call it before a value is copied or encoded. That takes several times its size, and a Worker has 128 MB. */
+export function checkValueBytes(bytes: number, subject = "`value`"): void {
+  if (bytes <= maxValueBytes) return;
+  const advice = "For a value above 1 MiB, use R2: see docs/build/large-files.md.";
+  throw new RaftError("too_large", `${subject} must be at most ${maxValueBytes} bytes long. ${advice}`);
 }
 
 /** Returns a copy, because the caller may reuse its buffer. Undefined for a value that is neither text nor bytes. */

@@ -1,7 +1,7 @@
 /** Translates between the client's types and the JSON of the HTTP API. */
 
 import { invalid, warn } from "./arguments.ts";
-import { bytesOf, fieldsOf, fromBase64, textOf, toBase64, utf8 } from "./bytes.ts";
+import { bytesOf, checkValueBytes, fieldsOf, fromBase64, isBytes, textOf, toBase64, utf8 } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import type * as types from "./types.ts";
 
@@ -94,8 +94,12 @@ const encodings = [
 /** Returns operations, compares and options in the form of the API. */
 export function toApi(given: object): JsonObject {
   const fields = fieldsOf(given) as Record<string, unknown>;
+  const { key, value: content } = fields;
+  if (isObject(content) && isBytes(content)) {
+    checkValueBytes(content.byteLength, typeof key === "string" ? `The value of ${JSON.stringify(key)}` : undefined);
+  }
   for (const [encoding, group] of encodings) {
-    if (!group.some((name) => isObject(fields[name]) && bytesOf(fields[name]) !== undefined)) continue;
+    if (!group.some((name) => isObject(fields[name]) && isBytes(fields[name]))) continue;
     for (const name of group) {
       const bytes = bytesOf(fields[name]);
       if (bytes !== undefined) fields[name] = toBase64(bytes);

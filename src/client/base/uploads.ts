@@ -1,16 +1,53 @@
 /** Reads the values that do not have their bytes at hand: blobs, files and streams. */
 
-export type Upload = Blob | ReadableStream<Uint8Array>;
+import { bytesOf, checkValueBytes, isBytes, lengthOf } from "./bytes.ts";
+import { RaftError } from "./errors.ts";
 
-/** One byte more than a value can have. The store refuses that, so the rest of a large file need not be read. */
-const maxReadBytes = 1024 * 1024 + 1;
+export type Upload = Blob | ReadableStream<Uint8Array>;
 
 export function isUpload(value: unknown): value is Upload {
   return value instanceof ReadableStream || value instanceof Blob;
 }
 
-export function readUpload(upload: Upload): Promise<ArrayBuffer> {
-  return (upload instanceof Blob ? upload.slice(0, maxReadBytes) : new Response(upload)).arrayBuffer();
+/** Throws `too_large` as soon as it knows that the value exceeds the limit, and leaves the rest unread. */
+export async function readUpload(upload: Upload): Promise<ArrayBuffer> {
+  if (upload instanceof Blob) {
+    checkValueBytes(upload.size);
+    return await upload.arrayBuffer();
+  }
+  const reader = readerOf(upload);
+  const chunks: Uint8Array<ArrayBuffer>[] = [];
+  try {
+    for (let bytes = 0; ;) {
+      const { done, value } = await reader.read();
+      if (done) return await new Blob(chunks).arrayBuffer();
+      if (!isBytes(value)) throw new RaftError("invalid_body", "The chunks of a stream must be bytes.");
+      checkValueBytes((bytes += lengthOf(value)));
+      chunks.push(bytesOf(value) as Uint8Array<ArrayBuffer>);
+    }
+  } catch (error) {
+    // For the body of a cloned request, this promise waits until the other copy has ended too.
+    reader.cancel().catch(() => {});
+    throw error;
+  }
+}
+
+/** `getReader` alone accepts a stream that was read in part, whose rest would then be stored as the whole value. */
+function readerOf(stream: ReadableStream<Uint8Array>): ReadableStreamDefaultReader<unknown> {
+  try {
+    return (new Response(stream).body ?? stream).getReader();
+  } catch (error) {
+    throw new RaftError("invalid_body", "The stream has already been read, or is locked.", { cause: error });
+  }
+}
+
+const kept = new WeakMap<Upload, Promise<ArrayBuffer>>();
+
+/** Like `readUpload`, for a function that may run again. A stream can be read only once, so its bytes live as long as it does. */
+export function readKeptUpload(upload: Upload): Promise<ArrayBuffer> {
+  const bytes = kept.get(upload) ?? readUpload(upload);
+  if (upload instanceof ReadableStream) kept.set(upload, bytes);
+  return bytes;
 }
 
 /** A blob's type is the default of `contentType`. */

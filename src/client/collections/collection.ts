@@ -9,10 +9,11 @@ import { updatedJson } from "./collection-update.ts";
 import { hasCode, RaftError } from "../base/errors.ts";
 import type { CallOptions } from "../transport/http.ts";
 import type { InitialMessage } from "../watches/initial-watch.ts";
-import { idOf } from "../base/key-id.ts";
+import { idOf, keyOf } from "../base/key-id.ts";
 import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
+import { deletionOf, jsonDraftOf, withSum } from "../transactions/drafts.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
 import {
@@ -187,14 +188,18 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   in(tx: Transaction): own.TransactionCollection<Output, Input, Key> {
     if (!(tx instanceof TransactionRun)) throw invalid("`in` takes the argument of a transaction's function.");
     const updateEntry: EntryUpdate = async (key, modify, options) => {
-      const entry = await tx.get(key);
+      const id = idOf(key);
+      const entry = await tx.entryAfter(id, tx.writes.get(id));
       const {
         writes: [operation],
         ...step
       } = stepTo(await modify(entry), utf8(key), entry, options);
       if (operation !== undefined) {
-        const earlier = tx.writes.get(idOf(key))?.operation;
-        await tx.write(key, () => ({ operation: revised(earlier, operation), entry: step.entry }));
+        const own = tx.writes.get(id);
+        // An increment of a missing key creates it, so the store has no lifetime that the update could keep.
+        const isSumOfNew = own !== undefined && !("entry" in own) && (await tx.entryAfter(id, undefined)) === null;
+        const earlier = isSumOfNew ? withSum(null, own) : own;
+        tx.writeNow(id, () => ({ operation: revised(earlier?.operation, operation), entry: step.entry }));
       }
       return step.result;
     };
@@ -209,16 +214,21 @@ export class Collection<Output, Input = Output, Key extends string | number = st
         this.keys.checkOrder(given, found);
         return found;
       },
-      put: (key, value, options) =>
-        tx.inOrder(
-          this.keys.stored(key),
-          async () => await tx.putJson(this.keys.stored(key), await this.schemaOf(key).encode(value), options),
-        ),
-      update: (key: own.CollectionKeyInput<Key>, modify: (value: never) => unknown, options: UpdatePutOptions = {}) =>
-        tx.inOrder(this.keys.stored(key), () =>
-          this.updateWith(updateEntry, key, modify, checked(options, updatePutOptions, true)),
-        ),
-      delete: (key) => tx.inOrder(this.keys.stored(key), () => tx.delete(this.keys.stored(key))),
+      put: (key, value, options = {}) =>
+        tx.inOrder(this.keys.stored(key), async (id) => {
+          const json = await this.schemaOf(key).encode(value);
+          tx.writeNow(id, () => jsonDraftOf(keyOf(id), json, options));
+        }),
+      update: (key: own.CollectionKeyInput<Key>, modify: (value: never) => unknown, options: UpdatePutOptions = {}) => {
+        const update = (): Promise<Output> => {
+          checkArguments({ work: modify });
+          const given = checked(options, updatePutOptions, true);
+          return this.updateWith(updateEntry, key, (value) => tx.order.during(() => modify(value)), given);
+        };
+        return tx.inOrder(this.keys.stored(key), update, true);
+      },
+      delete: (key) =>
+        tx.inOrder(this.keys.stored(key), (id) => Promise.resolve(tx.writeNow(id, () => deletionOf(keyOf(id))))),
     };
   }
 

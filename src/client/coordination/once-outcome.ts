@@ -1,6 +1,6 @@
 /** Encodes the outcome of `once`: the result of its work, or the reason why that was not stored. */
 
-import { utf8 } from "../base/bytes.ts";
+import { maxValueBytes, utf8 } from "../base/bytes.ts";
 import { RaftError } from "../base/errors.ts";
 import { checkOpaque, entryMethods, isObject, jsonText } from "../base/json.ts";
 
@@ -12,8 +12,6 @@ interface Outcome extends Fields {
   /** The paths of the byte arrays, which JSON has turned into objects of numbers. Clients before 0.5.0 ignore it. */
   readonly bytes?: readonly (readonly string[])[];
 }
-
-const maxValueBytes = 1024 * 1024;
 
 /** Never throws: work whose result cannot be stored has still run, and must not run again. */
 export function outcomeOf(result: unknown): string {

@@ -10,7 +10,7 @@ import {
   warnOfMissingRevision,
   writeOptions,
 } from "../base/arguments.ts";
-import { bytesOf, fieldsOf, snapshot } from "../base/bytes.ts";
+import { checkValueBytes, fieldsOf, isBytes, lengthOf, snapshot } from "../base/bytes.ts";
 import { hasCode, RaftError, sentenceOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith, lineError } from "../transport/http.ts";
 import {
@@ -139,9 +139,9 @@ export async function put(
 ): Promise<PutResult<ClientEntry>> {
   const [{ name }, given] = [snapshot({ name: key }), withTypeOf(value, checked(options))];
   const bytes = isUpload(value) ? await readUpload(value) : value;
-  if (typeof bytes !== "string" && bytesOf(bytes) === undefined) {
-    throw new RaftError("invalid_body", "A value must be text or bytes. Use putJson for others.");
-  }
+  if (!isBytes(bytes)) throw new RaftError("invalid_body", "A value must be text or bytes. Use putJson for others.");
+  // The server reads text with an `encoding` as base64, which is longer than its bytes.
+  if (!("encoding" in given)) checkValueBytes(lengthOf(bytes));
   return await change(api, "put", name, { value: bytes }, given);
 }
 

@@ -1,0 +1,117 @@
+/** Tests that the calls of a transaction take effect in the order in which they were made. */
+
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { z } from "zod";
+import { type ClientEntry, connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
+import { TestWorker } from "../../cluster/test-worker.ts";
+import { isLong } from "../../support/extent.ts";
+
+const worker = new TestWorker();
+const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
+const raft = connect("http://localhost:8787", { fetch });
+
+const writes = ["text", "bytes", "blob", "stream", "json", "typed put"] as const;
+const kinds = [...writes, "delete", "typed delete", "increment", "update", "get", "typed get", "list"] as const;
+const call = fc.record({
+  kind: fc.constantFrom(...kinds),
+  name: fc.constantFrom("a", "b"),
+  number: fc.nat(99),
+  /** The ticks that pass before the next call. */
+  ticks: fc.oneof(fc.constant(0), fc.nat(12)),
+});
+type Call = typeof call extends fc.Arbitrary<infer Value> ? Value : never;
+
+const byName = (entries: readonly ClientEntry[]) =>
+  Object.fromEntries(entries.map((entry) => [entry.key.slice(-1), entry.json()] as const));
+
+function make(tx: Transaction, prefix: string, { kind, name, number }: Call): Promise<unknown> {
+  const [key, text, typed] = [prefix + name, String(number), raft.collection(prefix, z.number()).in(tx)];
+  const buffer = new TextEncoder().encode(text);
+  const made = {
+    text: () => tx.put(key, text),
+    bytes: () => tx.put(key, buffer),
+    blob: () => tx.put(key, new Blob([text])),
+    stream: () => tx.put(key, new Blob([text]).stream()),
+    json: () => tx.putJson(key, number),
+    "typed put": () => typed.put(name, number),
+    delete: () => tx.delete(key),
+    "typed delete": () => typed.delete(name),
+    increment: () => tx.increment(key, number),
+    update: () => typed.update(name, (value = 0) => 2 * value + 1),
+    get: () => tx.getJson(key),
+    "typed get": () => typed.get(name),
+    list: async () => byName(await tx.list({ prefix })),
+  }[kind]();
+  buffer.fill(0);
+  return made;
+}
+
+/** Applies the call to a plain object, and returns what it should return. */
+function model(state: Record<string, number>, { kind, name, number }: Call): unknown {
+  if (kind === "list") return { ...state };
+  if (kind.endsWith("get")) return state[name] ?? null;
+  if (kind === "update") return (state[name] = 2 * (state[name] ?? 0) + 1);
+  if (kind.endsWith("delete")) Reflect.deleteProperty(state, name);
+  else state[name] = kind === "increment" ? (state[name] ?? 0) + number : number;
+  return undefined;
+}
+
+test("calls that are awaited together read and store what they would one by one, whatever their values", async () => {
+  let runs = 0;
+  const law = fc.asyncProperty(fc.array(call, { minLength: 2, maxLength: 8 }), async (calls) => {
+    const [prefix, state] = [`${(runs += 1)}/`, { a: 7 }];
+    await raft.put(`${prefix}a`, "7");
+    const results = await raft.transaction(async (tx) => {
+      const made = [];
+      for (const one of calls) {
+        made.push(make(tx, prefix, one));
+        for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
+      }
+      return await Promise.all(made);
+    });
+    expect(results).toEqual(calls.map((one) => model(state, one)));
+    const { entries } = await raft.list({ prefix });
+    expect(byName(entries)).toEqual(state);
+  });
+  await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 150 });
+});
+
+test("an update keeps the TTL with which an increment of the same transaction has created its key", async () => {
+  const visits = raft.collection("visits/", z.number());
+  await raft.transaction(async (tx) => {
+    await tx.increment("visits/a", 2, { ttlMs: 60_000 });
+    await visits.in(tx).update("a", (count = 0) => count * 10);
+  });
+  expect([await visits.get("a"), await visits.getTtl("a")]).toEqual([20, expect.closeTo(60_000, -4)]);
+});
+
+test("the async function of an update can read the keys that are being updated", async () => {
+  const scores = raft.collection("scores/", z.number());
+  await Promise.all([scores.put("a", 1), scores.put("b", 1)]);
+  await raft.transaction(async (tx) => {
+    const add = (name: string) =>
+      scores.in(tx).update(name, async () => {
+        await scores.in(tx).list();
+        return ((await scores.in(tx).get(name)) ?? 0) + 1;
+      });
+    await Promise.all([add("a"), tx.list({ prefix: "scores/" }), add("b"), add("a")]);
+  });
+  expect([await scores.get("a"), await scores.get("b")]).toEqual([3, 2]);
+});
+
+test("an update that is called during the async function of another one waits for it", async () => {
+  const counts = raft.collection("counts/", z.number());
+  await raft.transaction(async (tx) => {
+    const [begun, end] = [Promise.withResolvers<void>(), Promise.withResolvers<number>()];
+    const first = counts.in(tx).update("a", () => {
+      begun.resolve();
+      return end.promise;
+    });
+    await begun.promise;
+    const second = counts.in(tx).update("a", (count = 0) => count + 1);
+    end.resolve(10);
+    await Promise.all([first, second]);
+  });
+  expect(await counts.get("a")).toBe(11);
+});
