@@ -78,8 +78,8 @@ export function playFleet(
 }
 
 function usageOf(fleet: Fleet): Usage {
-  const { put = 0, list = 0, get = 0 } = fleet.bucketCalls;
-  return { ...fleet.bill(), classA: put + list, classB: get };
+  const { put = 0, list = 0, get = 0, head = 0 } = fleet.bucketCalls;
+  return { ...fleet.bill(), classA: put + list, classB: get + head };
 }
 
 function billBetween(before: Usage, after: Usage): Usage & { readonly dollars: number } {
