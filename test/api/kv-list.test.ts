@@ -126,6 +126,16 @@ describe("a list", () => {
     expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["a"]);
   });
 
+  test("refuses a cursor of the other direction, and takes one of 0.7.0 in both", async () => {
+    const client = await filled("a", "b", "c");
+    for (const reverse of [true, false]) {
+      const { cursor } = await list(client, `reverse=${reverse}&limit=2`);
+      const response = await client.get(`/v1/kv?reverse=${!reverse}&cursor=${cursor}`);
+      expect(await failure(response)).toMatchObject({ status: 400, code: "invalid_parameter" });
+      expect(await listedKeys(client, `reverse=${reverse}&cursor=AWI`)).toEqual([reverse ? "a" : "c"]);
+    }
+  });
+
   test("groups keys with a delimiter after the prefix into common prefixes", async () => {
     const client = await filled("a", "b/1", "b/2", "b/c/3", "d//e", "%ff/1", "f");
     const { items, common_prefixes: prefixes } = await list(client, "delimiter=/");

@@ -214,7 +214,7 @@ export const kvDescription: ResourceDescription = {
         start: textThat("Only keys from this one on."),
         end: textThat("Only keys before this one."),
         limit: described(pageLimit, "The maximum number of items on a page. Default: 100."),
-        cursor: textThat("The `cursor` of the previous page."),
+        cursor: textThat("The `cursor` of the previous page. It requires the same `reverse`."),
         revision: described(positive, "The revision of the store to read. Use the first page's for a consistent list."),
         keys_only: flag("`true` omits the values."),
         metadata: flag("`true` adds the metadata."),
@@ -240,11 +240,14 @@ export const kvDescription: ResourceDescription = {
     "POST /get": {
       id: "getKeys",
       summary: "Reads several keys at one revision.",
-      query: readDescriptions,
+      query: {
+        ...readDescriptions,
+        revision: described(positive, "The revision of the store to read, always linearizably. Default: the latest."),
+      },
       headers: bookmarkHeaders,
       body: jsonData(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": truth })),
       answers: ok("One item per key in the same order, or null for a missing key.", "Found"),
-      errors: ["answer_too_large"],
+      errors: ["answer_too_large", ...revisionErrors],
     },
   },
 };

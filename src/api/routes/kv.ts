@@ -1,9 +1,11 @@
 /** The routes of keys and values: reads, histories, lists, writes and deletions. */
 
+import type { Found } from "../../cluster/base/answers.ts";
+import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { revertKeyTo } from "../../cluster/copy/revert.ts";
-import type { KeyConditions, KeyWrite } from "../../cluster/store/store.ts";
+import { type KeyConditions, type KeyWrite, outcomeIn } from "../../cluster/store/store.ts";
 import {
   defaultContentType,
   itemJson,
@@ -15,7 +17,7 @@ import {
   valueJson,
   shownBytes,
 } from "../../kv/item-json.ts";
-import { isHeaderText, maxContentTypeLength, maxGetKeys } from "../../kv/limits.ts";
+import { isHeaderText, maxContentTypeLength, maxGetKeys, maxResponseBytes } from "../../kv/limits.ts";
 import type { Item, KeySpan, PutOperation } from "../../kv/model.ts";
 import {
   allKeys,
@@ -40,6 +42,7 @@ import {
   readCondition,
   refuseConditions,
 } from "../headers.ts";
+import { readDescriptions } from "../openapi/schema.ts";
 import { keyFields } from "../openapi/txn.ts";
 import { incrementOf, readKey } from "../operations.ts";
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit, type Parameters, refuseParameter } from "../parameters.ts";
@@ -147,13 +150,47 @@ async function getKeys(wanted: GroupRequest): Promise<Response> {
   const fields = new Fields(await readJsonBody(wanted.request), "", ["keys", "keys_only"]);
   const keys = keysOf(fields);
   const query = { kind: "getMany", keys, withValues: !fields.flag("keys_only"), withUpdates: true } as const;
+  const given = wanted.parameters.revision();
+  if (given > 0) return foundResponse(await itemsAt(wanted, keys, given, !query.withValues));
   const [key, other] = keys;
   const location =
     key !== undefined && other === undefined && query.withValues ? receiptLocationOf(wanted, key) : undefined;
   if (location !== undefined) return await lookUpReceipt(wanted, location);
-  const { items, revision, position } = await read(wanted, "many", query);
+  return foundResponse(await read(wanted, "many", query));
+}
+
+type FoundItems = Omit<Found<"many">, "status">;
+
+function foundResponse({ items, revision, position }: FoundItems): Response {
   const found = jsonList(items, (item) => item && itemJson(item), shownBytes);
   return jsonResponse(200, { items: found, revision }, position);
+}
+
+/** The query `getMany` has no revision, so this reads with a transaction. That is always linearizable. */
+async function itemsAt(
+  { parameters, store }: GroupRequest,
+  keys: readonly Uint8Array[],
+  revision: number,
+  keysOnly: boolean,
+): Promise<FoundItems> {
+  const other = Object.keys(readDescriptions).find((name) => parameters.has(name));
+  if (other !== undefined) refuseParameter(other, "cannot be combined with revision");
+  const success = keys.map((key) => rangeOperation({ ...oneKey(key), keysOnly, revision }));
+  const txn = { kind: "txn", compares: [], success, failure: [] } as const;
+  const reads = [{ txn, revision: 0 }];
+  const found = await tryQuery(store.ask, {
+    kind: "reads",
+    reads,
+    maxAnswerBytes: maxResponseBytes,
+    withUpdates: true,
+  });
+  // Nodes before 0.2.0 know neither that query nor the times of changes.
+  const outcome =
+    found === null ? await store.txn(txn) : outcomeIn("txn", found.results[0], { ...found, ambiguous: false });
+  return {
+    ...outcome,
+    items: outcome.txn.results.map((one) => (one.kind === "range" ? (one.items[0] ?? null) : null)),
+  };
 }
 
 function keysOf(fields: Fields): readonly Uint8Array[] {
@@ -198,14 +235,14 @@ function changeJson(item: Item): object {
  */
 async function listKeys(wanted: GroupRequest): Promise<Response> {
   const { parameters } = wanted;
-  const withMetadata = parameters.flag("metadata");
+  const [withMetadata, reverse] = [parameters.flag("metadata"), parameters.flag("reverse")];
   const query = {
     kind: "list",
     prefix: parameters.bound("prefix") ?? new Uint8Array(0),
     start: parameters.bound("start"),
     end: parameters.bound("end"),
-    after: keyBeforePage(parameters),
-    reverse: parameters.flag("reverse"),
+    after: keyBeforePage(parameters, reverse),
+    reverse,
     delimiter: parameters.bound("delimiter") ?? new Uint8Array(0),
     limit: pageLimit(parameters),
     keysOnly: parameters.flag("keys_only"),
@@ -216,7 +253,7 @@ async function listKeys(wanted: GroupRequest): Promise<Response> {
   const body = {
     items: jsonList(items, (item) => itemJson(item, withMetadata), shownBytes),
     ...(query.delimiter.length > 0 && { common_prefixes: commonPrefixes.map(prefixJson) }),
-    cursor: next === null ? null : encodeCursor(next),
+    cursor: next === null ? null : encodeCursor(next, reverse),
     revision,
   };
   return jsonResponse(200, body, position);
