@@ -150,7 +150,7 @@ export class RaftClient {
     return (await this.get(key, options))?.json<Value>() ?? null;
   }
 
-  /** Reads keys at one revision, with a request for each 100. The entries have the order of the keys. */
+  /** Reads any number of keys at one revision, in as many requests as it takes. The entries have the order of the keys. */
   getMany(keys: readonly types.Bytes[], options: ReadOptions = {}): Promise<(types.ClientEntry | null)[]> {
     return getMany(this.api, keys, options);
   }

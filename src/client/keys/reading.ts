@@ -3,18 +3,29 @@
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, readOptions } from "../base/arguments.ts";
 import { bytesOf, percent, snapshot } from "../base/bytes.ts";
+import { hasCode } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
 import { entryOf, toApi } from "../base/json.ts";
 import { type KeyId, keyOf } from "../base/key-id.ts";
 import { listing } from "./paging.ts";
 import { transact, withoutPath } from "./writing.ts";
-import type { Bytes, ClientEntry, GetOptions, ListOptions, ListResult, OperationResult } from "../base/types.ts";
+import type {
+  Bytes,
+  ClientEntry,
+  GetOptions,
+  ListOptions,
+  ListResult,
+  OperationResult,
+  ReadOptions,
+} from "../base/types.ts";
 
 /** A page, or all entries: `await` returns the first page, and `for await` yields the entries of all pages. */
 export type Listing = Promise<ListResult<ClientEntry>> & AsyncIterable<ClientEntry>;
 
 /** The store's limit for one request. */
 const maxGetKeys = 100;
+/** A quarter of the largest response. */
+const smallPartBytes = 2 * 1024 * 1024;
 
 const pageOptions = ["maxEntries", "pageSize", "limit", "cursor", "revision", "reverse", "delimiter", "keysOnly"];
 export const listOptions = ["prefix", "start", "end", ...pageOptions, ...readOptions];
@@ -27,38 +38,86 @@ export async function getMany(
   const { signal, timeoutMs, revision, ...read } = checked(options, [...readOptions, "revision"]);
   checkArguments({ keys });
   for (const key of keys) checkArguments({ key });
+  const names = keys.map((key) => (typeof key === "string" ? key : (bytesOf(key) ?? key)));
+  const call = { signal, timeoutMs };
+  const isShort = keys.length <= maxGetKeys && revision === undefined;
   const isPlain = Object.values<unknown>(read).every((value) => value === undefined);
-  if (keys.length === 0) return [];
-  if (keys.length > maxGetKeys || revision !== undefined || (api.pipeline?.isStreaming === true && isPlain)) {
-    return await getInParts(api, keys, revision, { signal, timeoutMs });
+  // Only a transaction stays in order with the commands of a stream.
+  const withTxns = () => inParts(names, revision, (part, at) => getWithTxn(api, part, at, call));
+  if (api.pipeline?.isStreaming === true && (isPlain || !isShort)) return await withTxns();
+  let sentRevision: number | undefined;
+  try {
+    return await inParts(names, revision, (part, at) => {
+      sentRevision = at;
+      return getPart(api, part, at, isShort && part.length === keys.length ? options : call);
+    });
+  } catch (error) {
+    // Servers before 0.8.0 refuse that parameter.
+    if (sentRevision !== undefined && hasCode(error, "invalid_parameter")) return await withTxns();
+    throw error;
   }
-  const sent = keys.map((key) => (typeof key === "string" ? key : toApi({ key })));
-  const decode = (text: string): (ClientEntry | null)[] => {
-    const { items } = jsonWith<PageJson>(text, "revision");
-    if (items.length !== sent.length) throw new TypeError("unknown result");
-    return items.map((item) => (item === null ? null : entryOf(item)));
-  };
-  const body = JSON.stringify({ keys: sent });
-  return await api.read({ method: "POST", path: "/get", body }, options, decode).catch(withoutPath);
 }
 
-/** Reads with transactions. Without a given revision, the first one selects that of the others. */
-async function getInParts(
-  api: Api,
+interface Part {
+  readonly entries: readonly (ClientEntry | null)[];
+  /** The store's latest revision. */
+  readonly revision: number;
+}
+
+/**
+ * Without a given revision, the first part selects that of the others. The sizes of the values are unknown, so a part that is
+ * too large is repeated with half of its keys, and a small one is followed by twice as many.
+ */
+async function inParts(
   keys: readonly Bytes[],
   given: number | undefined,
-  options: CallOptions,
+  read: (part: readonly Bytes[], revision: number | undefined) => Promise<Part>,
 ): Promise<(ClientEntry | null)[]> {
-  const left = keys.map((key) => (typeof key === "string" ? key : (bytesOf(key) ?? key)));
   const entries: (ClientEntry | null)[] = [];
-  for (let revision = given; left.length > 0;) {
-    const at = revision === undefined ? {} : { revision };
-    const success = left.splice(0, maxGetKeys).map((key) => ({ get: { key, ...at } }));
-    const read = await transact(api, { success }, options).catch(withoutPath);
-    entries.push(...read.results.map((result) => (result.kind === "get" ? (result.entries[0] ?? null) : null)));
-    revision = Number(revision) || read.revision;
+  for (
+    let [count, revision] = [maxGetKeys, given === 0 ? undefined : (given ?? undefined)];
+    entries.length < keys.length;
+  ) {
+    const part = keys.slice(entries.length, entries.length + count);
+    try {
+      const found = await read(part, revision);
+      entries.push(...found.entries);
+      revision ??= found.revision;
+      const bytes = found.entries.reduce((sum, entry) => sum + (entry?.valueBytes ?? 0), 0);
+      if (bytes < smallPartBytes) count = Math.min(2 * count, maxGetKeys);
+    } catch (error) {
+      if (!hasCode(error, "answer_too_large") || part.length === 1) withoutPath(error);
+      count = Math.ceil(part.length / 2);
+    }
   }
   return entries;
+}
+
+function getPart(
+  api: Api,
+  keys: readonly Bytes[],
+  revision: number | undefined,
+  options: ReadOptions & CallOptions,
+): Promise<Part> {
+  const body = JSON.stringify({ keys: keys.map((key) => (typeof key === "string" ? key : toApi({ key }))) });
+  return api.read({ method: "POST", path: "/get", query: { revision }, body }, options, (text) => {
+    const page = jsonWith<PageJson>(text, "revision");
+    if (page.items.length !== keys.length) throw new TypeError("unknown result");
+    return { entries: page.items.map((item) => (item === null ? null : entryOf(item))), revision: page.revision };
+  });
+}
+
+/** Its entries have no `updatedAt`. */
+async function getWithTxn(
+  api: Api,
+  keys: readonly Bytes[],
+  revision: number | undefined,
+  options: CallOptions,
+): Promise<Part> {
+  const at = revision === undefined ? {} : { revision };
+  const read = await transact(api, { success: keys.map((key) => ({ get: { key, ...at } })) }, options);
+  const entries = read.results.map((result) => (result.kind === "get" ? (result.entries[0] ?? null) : null));
+  return { entries, revision: read.revision };
 }
 
 /** Keys at one revision. A missing key has null. */
