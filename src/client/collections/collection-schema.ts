@@ -58,6 +58,8 @@ const unreadable =
 export class KeySchema {
   readonly #schema: StandardSchema;
   readonly #key: string;
+  /** The last output of `decode`. It shows in which fields the schema parses text into a number or a boolean. */
+  #read: unknown;
 
   constructor(schema: StandardSchema, key: string) {
     this.#schema = schema;
@@ -73,7 +75,7 @@ export class KeySchema {
   }
 
   async decode(json: unknown): Promise<unknown> {
-    return this.#outputOf(await this.#checkConverting(json, asDate), true);
+    return (this.#read = this.#outputOf(await this.#checkConverting(json, asDate), true));
   }
 
   /** Returns the JSON to store for an input, or throws if that would read as another value. */
@@ -122,7 +124,12 @@ export class KeySchema {
       if (wrong.length === 0) return result;
       // The error must not name a field that only needed its other form.
       const fields = new Set(wrong.map(pathText));
-      const left = issues.filter(({ path }) => fields.has(pathText(path)));
+      // Without an output it is unknown whether the schema would parse a field's text back. So that needs an earlier reading.
+      const isMistyped = (path: Path): boolean => {
+        const type = typeof fieldAt(given, path);
+        return result.issues.length > 0 && ["number", "boolean"].includes(type) && !hasType(this.#read, path, type);
+      };
+      const left = issues.filter(({ path }) => fields.has(pathText(path)) || isMistyped(path));
       if (left.length + result.issues.length > 0) issues = left.length > 0 ? left : result.issues;
     }
     return { ...plain, issues };
@@ -173,6 +180,13 @@ export class KeySchema {
     const facts = { key: this.#key, field, issues };
     return new RaftError(stored ? "invalid_stored_value" : "invalid_value", sentence, { facts, cause });
   }
+}
+
+/** Whether the field at a path has this type. Any element of an array can stand for the one in the path. */
+function hasType(value: unknown, [name, ...rest]: Path, type: string): boolean {
+  if (name === undefined) return typeof value === type;
+  const fields: unknown[] = Array.isArray(value) ? value : [fieldAt(value, [name])];
+  return fields.some((field) => hasType(field, rest, type));
 }
 
 function asJson(value: unknown): unknown {
