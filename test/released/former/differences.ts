@@ -81,6 +81,10 @@ export const differences: readonly Difference[] = [
 
   // Since 0.8.0.
   {
+    failure: /^test\/e2e\/readme\S+ > the examples of .* curl 'localhost:8787\/v1\/kv\?prefix=shop\/&limit=1':/,
+    step: "The cursor of a list now has its direction",
+  },
+  {
     failure:
       /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise)/,
     step: "always raises the target to a revision with 16 digits",
