@@ -335,6 +335,15 @@ test.each<Case>([
     (all) => [...all.filter(({ sku, count }: Any) => count >= 0 && sku !== "jam"), { sku: "x", count: 1 }],
   ],
   ["renames a copy of the only element", items, [tea], ([one]) => [{ ...one, sku: "x" }]],
+  [
+    "moves a copy with an id that gains a field and loses one",
+    z.object({
+      open: z.array(item.extend({ id: z.number() })),
+      done: z.array(item.partial().extend({ id: z.number(), at: z.number() })),
+    }),
+    { open: [{ ...tea, id: 1 }], done: [] },
+    ({ open: [one] }) => ({ open: [], done: [{ ...(delete one.count && one), at: 5 }] }),
+  ],
   ["removes one of several fallbacks", plans, ["team", "pro", "gold"], (all) => all.slice(1)],
 ])("an update that %s keeps the hidden data, and warns of its guess", async (_, schema, stored, change) => {
   expect(await updated(schema, stored, change)).toEqual({ json: change(structuredClone(stored)), warnings: remedies });
@@ -359,6 +368,27 @@ test.each<Case>([
     boardOf(item),
     { open: tea, done: jam },
     ({ done }) => ({ open: counted(done), done }),
+  ],
+  [
+    "swaps copies of two fields of an element with an id",
+    z.array(boardOf(item).extend({ id: z.number() })),
+    [{ id: 1, open: tea, done: jam }],
+    ([one]) => [{ ...one, open: { ...one.done }, done: { ...one.open } }],
+  ],
+  [
+    "swaps the fields of two elements in a clone",
+    z.array(z.object({ id: z.number(), item })),
+    [
+      { id: 1, item: tea },
+      { id: 2, item: { ...jam, count: 7 } },
+    ],
+    (all) => structuredClone(all).map(({ id }: Any, at: number, copies: Any) => ({ id, item: copies[1 - at].item })),
+  ],
+  [
+    "puts a copy with a further field beside its original",
+    z.object({ open: item, done: item.extend({ at: z.number() }).nullable() }),
+    { open: tea, done: null },
+    ({ open }) => ({ open, done: { ...open, at: 5 } }),
   ],
   ["puts a copy beside its original", items, [tea], ([one]) => [one, counted(one)]],
   [
