@@ -92,6 +92,16 @@ test("a download continues only while its file has not been replaced", async () 
   expect(await first.text()).toBe("old text");
 });
 
+test("a name is found in any encoding, also by HEAD, and If-None-Match keeps an existing file", async () => {
+  const create = (body: string) =>
+    send("/files/report(1).pdf", { method: "PUT", body, headers: { "if-none-match": "*" } });
+  expect([(await create("first")).status, (await create("second")).status]).toEqual([204, 412]);
+  expect(await (await send("/files/report%281%29.pdf")).text()).toBe("first");
+  const head = await send("/files/report(1).pdf", { method: "HEAD" });
+  expect([head.status, head.headers.get("content-length"), await head.text()]).toEqual([200, "5", ""]);
+  expect((await send("/files/100%")).status).toBe(400);
+});
+
 test("a file ends with its TTL or its deletion", async () => {
   const statusOf = async (name: string): Promise<number> => (await send(`/files/${name}`)).status;
   await send("/files/brief?ttlMs=1000", { method: "PUT", body: "a" });

@@ -1,8 +1,11 @@
 /** Runs the longer recipes of the manual from their pages, with races and faults, in virtual time. */
 
+import { compileFunction } from "node:vm";
 import { assert, describe, expect, test } from "vitest";
+import { z } from "zod";
 import { type RaftClient, RaftAdmin, RaftError, type Transaction } from "../../src/client/index.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
+import { readBlocks } from "../support/examples.ts";
 import { extent, seeds } from "../support/extent.ts";
 import { loadRecipe } from "../support/recipes.ts";
 import { inScene, Scene } from "./calls-scene.ts";
@@ -67,6 +70,24 @@ describe("the unique lookup", () => {
       expect(await accounts.createAccount(id, { email: "a@x" })).toBe("exists");
       expect(await accounts.changeEmail(id, "A@x")).toBe("changed");
       expect(await accounts.findByEmail("a@X")).toEqual({ id, email: "A@x" });
+    }));
+
+  test("takes the composed and the decomposed form of an address for the same", () =>
+    inScene(async (_, raft) => {
+      const create = (id: string, form: string) =>
+        accountsOf(raft).createAccount(id, { email: "Zoë@x".normalize(form) });
+      expect([await create("1", "NFC"), await create("2", "NFD")]).toEqual(["created", "taken"]);
+    }));
+
+  test("has one account for each address after the page's restore", () =>
+    inScene(async ({ project }, raft) => {
+      const accounts = accountsOf(raft);
+      await accounts.createAccount("1", { email: "a@x" });
+      expect(await project.trigger()).toBeNull();
+      await accounts.deleteAccount("1");
+      await accounts.createAccount("2", { email: "a@x" });
+      await new RaftAdmin(raft).restore({ into: "default", only: "account", exact: true });
+      expect(await contentOf(raft, "account")).toEqual({ "-emails/a@x": "1", "s/1": '{"email":"a@x"}' });
     }));
 
   test("lets one of three accounts change to an address, and leaves the others as they were", () =>
@@ -137,6 +158,16 @@ describe("the job queue", () => {
       expect(await contentOf(raft, "jobs/due/")).toEqual({});
     }));
 
+  test("runs the jobs of one transaction in the order in which they were added", () =>
+    inScene(async (_, raft) => {
+      const [queue, payloads, runs] = [queueOf(raft), Array.from("abcdefghijkl"), [] as unknown[]];
+      await raft.transaction(async (tx) => {
+        for (const payload of payloads) await queue.enqueue(tx, payload);
+      });
+      await queue.runJobs(({ payload }) => Promise.resolve(void runs.push(payload)));
+      expect(runs).toEqual(payloads);
+    }));
+
   test("passes the job of a dead worker on after five minutes, and gives up after five deaths", () =>
     inScene(async (_, raft) => {
       await add(raft, "crash");
@@ -197,6 +228,18 @@ describe("the job queue", () => {
     }),
   );
 });
+
+test("the snippet that pads numeric keys gives a collection all of them in order, also negative ones", () =>
+  inScene(async (_, raft) => {
+    const ids = [-Number.MAX_SAFE_INTEGER, -10, -5, 0, 9, 10, Number.MAX_SAFE_INTEGER];
+    for (const id of ids) await raft.putJson(`old-invoices/${id}`, id);
+    const { text } = readBlocks("docs/build/collections.md").find((block) => block.text.includes("old-invoices/"))!;
+    await (compileFunction(`return (async () => { ${text} })();`, ["raft"]) as (own: RaftClient) => Promise<void>)(
+      raft,
+    );
+    const { entries } = await raft.collection("invoices/", z.number(), { keyType: "number" }).list();
+    expect(entries.map(({ key, value }) => [key, value])).toEqual(ids.map((id) => [id, id]));
+  }));
 
 describe("large files", () => {
   const filesOf = loadRecipe<{
