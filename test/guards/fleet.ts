@@ -9,5 +9,5 @@ export const folder = "replicated/transfer";
 export const guards: Readonly<Record<string, Guard>> = {
   "values move back": ["plain-copy", "putValues(kv, page);", "continue;", ...scene],
   "alarm moves back": ["plain-copy", "alarmMs: outline.alarmMs", "alarmMs: null", ...scene],
-  "write after a backup": ["change-notices", "!changes.some(needsBackup)", "true", ...scene],
+  "write after a backup": ["change-notices", "changes.some(needsBackup))", "false)", ...scene],
 };

@@ -28,7 +28,7 @@ test.each(kinds)("the sockets of $name work through an upgrade and a rollback", 
 );
 
 test("a watch and a stream of commands work through an upgrade and a rollback", () =>
-  inWorld({ ...usualSettings, nodeClass: formerStore.KeyValueNode }, async (world) => {
+  inWorld({ ...usualSettings, nodeClass: formerStore.KeyValueNode, vars: { RAFT_FORMAT: "0.5" } }, async (world) => {
     const open = async (path: string) => listenTo(await new User(world, "eu").client.openSocket(path));
     await world.ask(new User(world, "eu").client, "PUT", "kv/other");
     const [watch, stream] = [await open("watch?key=k"), await open("stream")];

@@ -15,7 +15,8 @@ function idsOf(name: string, isRecreated: boolean, events: readonly string[]): L
   if (isRecreated) store.machine.recreated(1.7e15);
   return ["put", ...events].flatMap((kind, at) => {
     const once = { key: `${name} ${at}`, session: "", fingerprint: new Uint8Array(fingerprintBytes) };
-    if (kind === "raise") expect(store.run({ kind, revision: 3.9e15 + at * 1e6 }).status).toBe("timer");
+    const raised = kind === "raise" ? store.run({ kind, revision: 3.9e15 + at * 1e6 }).status : "timer";
+    expect(raised).toBe("timer");
     if (kind === "recover") store.database.transaction(() => store.machine.recovered());
     if (kind === "recover" || kind === "restart") store.restart();
     if (kind !== "grant" && kind !== "put") return [];
