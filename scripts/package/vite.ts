@@ -29,9 +29,15 @@ const files = {
     export default { plugins: [cloudflareTest({ wrangler: { configPath: "wrangler.jsonc" } })] };`,
   // As docs/start/testing.md says. Otherwise the Worker would load within the ten seconds of the client's first call.
   "worker.test.js": `import { connect } from "durable-raft/client";
-    import { expect, test } from "vitest";
+    import { reset } from "durable-raft/testing";
+    import { evictAllDurableObjects } from "cloudflare:test";
+    import { afterEach, expect, test } from "vitest";
     import "./worker.ts";
-    test("counts", async () => expect((await connect().increment("n")).value).toBe(1n), 60_000);`,
+    afterEach(() => reset(), 60_000);
+    test.each([1, 2])("counts from nothing in test %i, although the nodes have left memory", async () => {
+      expect((await connect().increment("n")).value).toBe(1n);
+      await evictAllDurableObjects();
+    }, 60_000);`,
 };
 
 export async function tryVite(source: string, project: Project, check: Check): Promise<void> {

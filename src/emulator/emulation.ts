@@ -30,6 +30,8 @@ export interface Subject {
   readonly classes: Readonly<Record<string, { readonly prototype: unknown } | undefined>>;
   /** Whether it is the shipped Worker, of which each emulated isolate can have an instance. */
   readonly isShipped?: boolean;
+  /** Its cron triggers. */
+  readonly crons?: readonly string[];
 }
 
 /** The bindings whose objects are Raft nodes, the store's first. */

@@ -32,6 +32,7 @@ interface Loader {
 interface CfProject {
   readonly worker: LocalWorker;
   readonly classes: Readonly<Record<string, string>>;
+  readonly crons: readonly string[];
   readonly files: readonly string[];
 }
 
@@ -70,7 +71,8 @@ export async function readCfProject(file: string, mode = "development"): Promise
     variables,
     configured,
   };
-  return { worker, classes, files: [file, ...dependencies, ...files] };
+  const crons = (config.triggers ?? []).flatMap((trigger) => (trigger.type === "scheduled" ? trigger.schedule : []));
+  return { worker, classes, crons, files: [file, ...dependencies, ...files] };
 }
 
 /** The package is a dependency of `cf`, and has no entry that `require` can resolve. */

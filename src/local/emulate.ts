@@ -91,7 +91,7 @@ export { PlainObject as ${plainClass} } from ${wrappers};
 export * from ${main};
 ${nodeClass === undefined ? "" : `const Node = wrap(own.${nodeClass});\nexport { Node as ${nodeClass} };`}
 wrapReplicatedClasses(wrap);
-export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} }, isShipped: ${project.isShipped === true} });
+export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} }, isShipped: ${project.isShipped === true}, crons: ${JSON.stringify(project.crons ?? [])} });
 `;
 }
 

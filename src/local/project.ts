@@ -26,6 +26,8 @@ export interface Project {
   readonly classes?: Readonly<Record<string, string>>;
   /** `[define]` of the configuration. */
   readonly define?: Readonly<Record<string, string>>;
+  /** The cron triggers of the configuration. */
+  readonly crons?: readonly string[];
   /** The files whose change calls for a restart. */
   readonly files?: readonly string[];
   /** Whether its Worker is the one of this package. */
@@ -44,6 +46,7 @@ interface Configuration {
     readonly directory?: string;
     readonly run_worker_first?: boolean | string[];
   };
+  readonly triggers?: { readonly crons?: readonly string[] };
   readonly durable_objects: {
     readonly bindings: readonly { readonly name: string; readonly class_name: string; readonly script_name?: string }[];
   };
@@ -183,7 +186,8 @@ export function readProject(file: string, environment?: string, path = dirname(f
   const secrets = secretFiles(dirname(file), environment);
   for (const secret of secrets) warnOfUtf16(secret);
   const hasShippedConfiguration = realpathSync(file) === shippedConfiguration;
-  return { path, worker, companions: [], members, classes, define, files: [file, ...secrets], hasShippedConfiguration };
+  const [crons, files] = [config.triggers?.crons ?? [], [file, ...secrets]];
+  return { path, worker, companions: [], members, classes, define, crons, files, hasShippedConfiguration };
 }
 
 /** Returns a secret as `wrangler dev` finds it beside a configuration. Wrangler is only loaded if there is a file of secrets. */

@@ -15,6 +15,8 @@ import { classesOf, findConfiguration, hostOf, type Project, readShippedProject 
 import { print, warnOfSettings } from "./start-messages.ts";
 import { TestClock } from "./test-clock.ts";
 
+export { reset } from "./plugin-reset.ts";
+
 export interface TestClusterOptions {
   /**
    * The Wrangler configuration or `cloudflare.config.ts` of the Worker to run; by default the one in the current folder.
@@ -185,7 +187,7 @@ function testCluster(first: Running, statePath: string): TestCluster {
     heal: async () => void (await control(running.host, "DELETE", "faults")),
     advance: (ms) => clock.advance(running, ms),
     now: () => clock.nowMs(),
-    runCron: async (cron) => void (await control(running, "POST", `cron${queryOf("cron", cron)}`)),
+    runCron: async (cron = "0 * * * *") => void (await control(running, "POST", `cron${queryOf("cron", cron)}`)),
     restart: async (changes) => {
       const { options } = running.release;
       const { config = options.config ?? null, vars } = changes ?? {};

@@ -17,6 +17,15 @@ export function mayRememberData(): boolean {
   return navigator?.userAgent !== "Cloudflare-Workers" || process?.env?.["VITEST_POOL_ID"] === undefined;
 }
 
+/**
+ * The ids of the nodes that have started in the plugin since the last reset, which must find them also when they have left memory.
+ * The list is a global, because the plugin can load the library's modules again while the nodes keep their data.
+ */
+export function nodesToReset(): Map<string, unknown> {
+  const globals = globalThis as Record<symbol, Map<string, unknown> | undefined>;
+  return (globals[Symbol.for("durable-raft.nodesToReset")] ??= new Map<string, unknown>());
+}
+
 /** A cache that stays empty where the isolate may not remember data. */
 export class KnownData<Key, Value> extends BoundedMap<Key, Value> {
   override set(key: Key, value: Value): this {

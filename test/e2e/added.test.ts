@@ -48,6 +48,9 @@ test.each([false, true])("an application survives the crash of the leader (separ
   // The store's trigger must not reach the application's handler.
   if (!separate) await cluster.runCron("0 * * * *");
   expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
+  await cluster.connect().delete("cron");
+  expect((await cluster.fetch("/_durable-raft/cron", { method: "POST" })).status).toBe(200);
+  expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
   const page = await cluster.fetch("/store/", { headers: { accept: "text/html" } });
   expect(await page.text()).toBe(separate ? "Visit 3" : "Console");
   await cluster.reset();

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { runBackups } from "../../src/backup/archive/schedule.ts";
 import type { Env } from "../../src/env.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

@@ -9,7 +9,7 @@ import { eventually, TestGroup } from "./test-group.ts";
 import { env } from "cloudflare:workers";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

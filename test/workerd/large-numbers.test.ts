@@ -11,7 +11,7 @@ import { internalPath } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { EventReader } from "../support/event-reader.ts";
 import { bytes, TestGroup } from "./test-group.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 type Json = Record<string, unknown>;
 

@@ -6,7 +6,7 @@ import { deleteOperation, keysWithPrefix, single } from "../../src/kv/operations
 import { decodeResult } from "../../src/kv/result-codec.ts";
 import { ApiClient } from "./api-client.ts";
 import { bytes, calm, eventually, TestGroup, text } from "./test-group.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {
   await reset();

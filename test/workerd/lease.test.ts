@@ -5,7 +5,7 @@ import type { Timing } from "../../src/settings/timing.ts";
 import type { NodeStatus } from "../../src/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { awake, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 /** A heartbeat every six seconds, and a lease of almost a minute. */
 const slow: Timing = { ...awake, electionMinMs: 60_000, electionMaxMs: 70_000 };

@@ -7,7 +7,7 @@ import { groupTarget } from "../../src/cluster/access/target.ts";
 import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
 import { copyToPlain } from "../../src/replicated/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 const { SINK } = env as unknown as { readonly SINK: DurableObjectNamespace };
 const targetOf = (name: string) => groupTarget(groupEnvironment(LAB, env), name, 30_000);

@@ -10,7 +10,7 @@ import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 const { CART } = env as unknown as { readonly CART: DurableObjectNamespace<Cart> };
 

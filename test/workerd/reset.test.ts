@@ -1,11 +1,12 @@
 /** Tests that an isolate remembers no data across the `reset()` of Cloudflare's vitest plugin. */
 
+import { evictAllDurableObjects } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import type { Raft } from "../../src/binding/entrypoint.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 const binding = Reflect.get(exports, "Raft") as LoopbackForExport<typeof Raft>;
 const raft = connect(binding, { group: "reset" });
@@ -20,6 +21,13 @@ test.each([{ maxStalenessMs: 60_000 }, {}])("after a reset, stale reads with %j 
   expect(await Promise.all([raft.getText("flag", options), raft.getText("flag", options)])).toEqual(["new", "new"]);
   await reset();
   expect(await raft.getText("flag", options)).toBeNull();
+});
+
+test("a reset empties the nodes that have left memory", async () => {
+  await raft.put("user", "ada");
+  await evictAllDurableObjects();
+  await reset();
+  expect(await raft.getText("user")).toBeNull();
 });
 
 test("after a reset, a limit admits a call that it has just refused", async () => {

@@ -11,7 +11,7 @@ import type { Env } from "../../src/env.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -14,7 +14,7 @@ import { log } from "../kv/store/arbitraries.ts";
 import { Expectations } from "../kv/store/expectations.ts";
 import { increment, put, range, remove, txn } from "../kv/store/requests.ts";
 import { StoreOver } from "../kv/store/store-over.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

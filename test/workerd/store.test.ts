@@ -9,7 +9,7 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup, eventually } from "./test-group.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
-import { reset } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

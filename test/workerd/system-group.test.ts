@@ -11,13 +11,14 @@ import type { Env } from "../../src/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/kv/operations.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { faults } from "./faults.ts";
-import { reset, systemNodes } from "./reset-objects.ts";
+import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();
   await reset();
 });
 
+const firstNode = (): DurableObjectStub => (env as unknown as Env).RAFT_NODE.getByName("_system/n1");
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 test("the deployment's own group stores data, which a caller without limits can read", async () => {
@@ -33,9 +34,9 @@ test("the deployment's own group stores data, which a caller without limits can 
 test("a node of it that has left memory keeps no storage beyond the reset between tests", async () => {
   const store = new StoreClient(new ClusterClient(), systemTarget(env as unknown as Env));
   await store.txn(single(putOperation({ key: bytes("a"), value: bytes("1") })));
-  await evictDurableObject(systemNodes()[0]!);
+  await evictDurableObject(firstNode());
   await reset();
-  const tables = await runInDurableObject(systemNodes()[0]!, (_, { storage }) =>
+  const tables = await runInDurableObject(firstNode(), (_, { storage }) =>
     storage.sql.exec("SELECT name FROM sqlite_schema WHERE name = 'raft_state'").toArray(),
   );
   expect(tables).toEqual([]);

@@ -32,7 +32,7 @@ export function addDevCommand(program: Command): void {
     .option("--worker <files...>", "the configurations of other Workers to run beside it")
     .addHelpText(
       "after",
-      "\nWith --token the cluster requires that token. POST /_durable-raft/cron fires the cron trigger.",
+      "\nWith --token the cluster requires that token. POST /_durable-raft/cron fires the cron triggers.",
     )
     .action(async (command: string[]) => {
       const local = await loadFromProject();

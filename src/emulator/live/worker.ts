@@ -174,18 +174,23 @@ function heal(): Response {
   return done();
 }
 
-/** Runs the handler of the cron trigger to its end, with the work that it has passed to `waitUntil`. */
+/** Runs the handler of the named cron trigger to its end, or of each configured one, with the work that it passes to `waitUntil`. */
 async function runCron({ request, env, context, subject }: Call): Promise<Response> {
   const worker = handlersOf(subject.worker);
   if (worker.scheduled === undefined) return new Response("The Worker has no handler scheduled().\n", { status: 404 });
-  const cron = new URL(request.url).searchParams.get("cron") ?? "0 * * * *";
+  const named = new URL(request.url).searchParams.getAll("cron");
+  const crons = [named, subject.crons ?? []].find(({ length }) => length > 0) ?? ["0 * * * *"];
   const pending: Promise<unknown>[] = [];
   const waitUntil = context.waitUntil.bind(context);
   context.waitUntil = (work) => {
     pending.push(work);
     waitUntil(work);
   };
-  await worker.scheduled({ cron, scheduledTime: Date.now(), noRetry: () => {} }, env, context);
+  for (const cron of crons) {
+    await worker.scheduled({ cron, scheduledTime: Date.now(), noRetry: () => {} }, env, context);
+  }
   await Promise.all(pending);
-  return new Response("The cron trigger has run.\n");
+  return new Response(
+    crons.length === 1 ? "The cron trigger has run.\n" : `These cron triggers have run: ${crons.join(", ")}\n`,
+  );
 }
