@@ -16,6 +16,7 @@ const files = {
     // As in a Vite project, whose build adds the directory.
     assets: { not_found_handling: "single-page-application" },
     services: [{ binding: "GREETER", service: "greeter" }],
+    triggers: { crons: ["*/5 * * * *"] },
   }),
   "worker.js": `import { connect } from "durable-raft/client";
     export default {
