@@ -56,8 +56,8 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "expiry is reported": [
     "backup/restore/source-changes",
-    "lease.expiresAtMs > nowMs",
-    "true",
+    "await hasEndedEarly(ask, gone, from)",
+    "gone.length > 0",
     moves,
     "source has changed",
   ],

@@ -1,5 +1,6 @@
 /** Finds out which lifetimes keys had at a revision. */
 
+import { maxPageItems } from "../../kv/limits.ts";
 import { type Item, noLease } from "../../kv/model.ts";
 import type { KeyAtRevision, LeaseTerms } from "../../kv/query-model.ts";
 import { splitByCount } from "../../support/split.ts";
@@ -60,6 +61,27 @@ export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): P
     found.push(...(page?.leases ?? keys.map(() => null)));
   }
   return found;
+}
+
+/** Takes items of a revision that are gone now. Returns false if each has lasted until the end of the lease that it had then. */
+export async function hasEndedEarly(ask: Ask, gone: readonly Item[], revision: number): Promise<boolean> {
+  const leases = await readLeases(ask, gone, revision);
+  if (leases.includes(null)) return true;
+  const ends = gone
+    .map(({ key }, at) => ({ key, revision, expiresAtMs: leases[at]?.expiresAtMs ?? 0 }))
+    .toSorted((one, other) => one.expiresAtMs - other.expiresAtMs);
+  // Each key moves on to the last revision before the end of its lease, at which it must still have that lease.
+  for (let [last, at] = [revision, 0]; at < ends.length;) {
+    const found = await tryQuery(ask, { kind: "times", first: last, limit: maxPageItems });
+    const times = found?.times.filter((time) => time.revision > last) ?? [];
+    if (times.length === 0) return true;
+    for (const time of times) {
+      for (let end = ends[at]; end && end.expiresAtMs <= time.timeMs; end = ends[(at += 1)]) end.revision = last;
+      last = time.revision;
+    }
+  }
+  const kept = await readPastLeases(ask, ends);
+  return ends.some(({ expiresAtMs }, at) => kept[at]?.expiresAtMs !== expiresAtMs);
 }
 
 /** Whether the granted lease of an item still exists, and the caller may add a key to it. */

@@ -107,8 +107,12 @@ test("a move says that its source has changed after each kind of change of the t
     for (const key of ["acme/a", "acme/b"]) await source.put(key, "1");
     await source.put("acme/code", "1", { ttlMs: 30_000 });
     await source.put("acme/session", "1", { ttlMs: 3_600_000 });
+    await source.put("acme/used", "1", { ttlMs: 120_000 });
+    await source.put("acme/held", "1", { lease: (await source.grantLease(300_000)).id });
     const changes = [
       [false, () => site.sleep(60_000)],
+      [true, () => source.delete("acme/used").then(() => site.sleep(120_000).then(() => source.put("beta/a", "0")))],
+      [false, () => source.put("beta/b", "1").then(() => site.sleep(300_000))],
       [true, () => source.delete("acme/session")],
       [false, () => source.put("beta/a", "1")],
       [true, () => source.put("acme/a", "2")],
