@@ -85,7 +85,7 @@ export class AlarmTimer {
     // An alarm set without waiting for its commit can be lost. One that is long overdue was.
     const overdue = this.pendingMs < nowMs - lostAfterMs;
     // An alarm set for the present or the past can stall for tens of seconds (workerd issue 6866, 2026).
-    const atMs = Math.max(Math.ceil(deadlineMs), nowMs + 1);
+    const atMs = Math.max(Math.min(Math.ceil(deadlineMs), nowMs + maxAheadMs), nowMs + 1);
     if (atMs >= this.pendingMs && !overdue) return;
     if (deadlineMs === Number.POSITIVE_INFINITY) return;
     this.pendingMs = atMs;
@@ -103,6 +103,8 @@ export class AlarmTimer {
 }
 
 const lostAfterMs = 5000;
+/** The platform refuses an alarm after the year 2189, and each refusal is retried. So a later deadline takes several alarms. */
+const maxAheadMs = 3650 * 86_400_000;
 
 export interface Timers {
   /** Returns a function that cancels the timer. A timer of 0 ms fires after all events that are already queued. */

@@ -30,6 +30,15 @@ describe("the alarm", () => {
     expect(unconfirmed).toEqual([true]);
   });
 
+  test("stays within the times that the platform accepts, although its deadline is in the year 9999", () => {
+    for (const passedMs of [0, 1000]) {
+      systemMs += passedMs;
+      timer.arm(Date.UTC(9999, 0));
+    }
+    expect(alarms).toHaveLength(1);
+    expect(alarms[0]).toBeLessThan(Date.UTC(2189, 0));
+  });
+
   test("is not moved by a deadline that moves on, as it does with every heartbeat", () => {
     timer.arm(systemMs + 150);
     for (let beat = 0; beat < 100; beat += 1) {
