@@ -81,6 +81,16 @@ export const differences: readonly Difference[] = [
 
   // Since 0.8.0.
   {
+    failure:
+      /^test\/client\/collections\/collection-law\S+ > .*(?:equals the change of the stored JSON for|keeps the hidden data without a warning|that the schema filters warns)/,
+    step: "and warns more often if elements have no `id`",
+  },
+  {
+    failure:
+      /^test\/client\/collections\/collection-law\S+ > an update that (?:replaces a field by a copy|copies an object with one field over)/,
+    step: "A named field now keeps its own hidden data",
+  },
+  {
     failure: /^test\/e2e\/readme\S+ > the examples of .* curl 'localhost:8787\/v1\/kv\?prefix=shop\/&limit=1':/,
     step: "The cursor of a list now has its direction",
   },
