@@ -204,23 +204,37 @@ export function dropDependents(sql: Sql, schema: readonly SchemaEntry[]): void {
   }
 }
 
-/** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
-export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
+/**
+ * Drops these tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile.
+ *
+ * @param checkSearches gets the keys by which SQLite will search the children of each dropped row, and may throw an error
+ */
+export function dropDefinitions(
+  sql: Sql,
+  schema = readSchema(sql),
+  checkSearches = (_keys: readonly ForeignKey[]): void => undefined,
+): void {
   dropDependents(sql, schema);
-  const names = new Set(machineTables(sql));
-  const tables = schema.filter(({ type, name }) => type === "table" && names.has(name));
-  const ordered = parentsFirst(tables.map(({ name, sql: definition }) => ({ table: name, definition })));
+  const [names, chosen] = [new Set(machineTables(sql)), new Set(schema.map(({ name }) => name))];
+  const tables = readSchema(sql)
+    .filter(({ type, name }) => type === "table" && names.has(name))
+    .map(({ name, sql: definition }) => ({ table: name, definition }));
+  const dropped = parentsFirst(tables.filter(({ table }) => chosen.has(table))).toReversed();
+  const isDropped = (parent: string): boolean => dropped.some(({ table }) => folded(table) === parent);
+  const kept = tables.filter(({ table, definition }) => !chosen.has(table) && parentsOf(definition).some(isDropped));
+  const keys = backwardKeys(sql, [...kept, ...dropped.toReversed()]).filter(({ parent }) => isDropped(parent));
+  checkSearches(keys);
   // To drop a table deletes its rows, and the actions of foreign keys can fail or nest too deeply.
-  for (const { table } of ordered.filter(({ definition }) => parentsOf(definition).length > 0)) {
-    for (const event of ["UPDATE", "DELETE"]) {
+  const children = [...kept, ...dropped].filter(({ definition }) => parentsOf(definition).length > 0);
+  for (const { table } of children) {
+    for (const event of skippedEvents) {
       const body = `SELECT RAISE(IGNORE);${event === "UPDATE" ? mentionOfRow(sql, table) : ""}`;
       sql.exec(`CREATE TRIGGER ${skipping(table, event)} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
     }
   }
-  const keys = backwardKeys(sql, ordered);
   withKeyIndexes(sql, keys, () => {
     const standIns: string[] = [];
-    for (const { table } of ordered.toReversed()) {
+    for (const { table } of dropped) {
       const toTable = keys.filter(({ parent }) => parent === folded(table));
       dropTable(sql, table, toTable);
       // SQLite can't compile the actions on a table whose parent is missing.
@@ -231,7 +245,10 @@ export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
     }
     for (const table of standIns) sql.exec(`DROP TABLE ${quoted(table)}`);
   });
+  for (const { table } of kept) for (const event of skippedEvents) sql.exec(`DROP TRIGGER ${skipping(table, event)}`);
 }
+
+const skippedEvents = ["UPDATE", "DELETE"];
 
 /** The trigger that keeps the actions of foreign keys away from the rows of a table. */
 function skipping(table: string, event: string): string {

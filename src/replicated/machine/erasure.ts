@@ -5,17 +5,18 @@
  * so that first rows and the journal of a migrator are back.
  */
 
-import { rebuilding } from "../../sql/definitions.ts";
+import { dropDefinitions, rebuilding, withoutForeignKeyChecks } from "../../sql/definitions.ts";
 import { quoted } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
 import { deleteAllDeletesAlarm } from "../../support/observed.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { ClassSql } from "../tables/class-sql.ts";
+import type { ClassSql } from "../tables/class-sql.ts";
 import { modeTable } from "../tables/fence.ts";
-import { changeOf, maxChangeBytes } from "../tables/recorder.ts";
+import { type Change, changeOf, maxChangeBytes } from "../tables/recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
+import { hasRowsTable, rowsTableOf } from "../tables/search-rows.ts";
+import { refuseLongSearches } from "../tables/searched-keys.ts";
 import { valuesTable, valueStatements } from "../tables/stored-values.ts";
-import type { WatchedTable } from "../tables/watched-schema.ts";
+import { refersToItself, type WatchedTable } from "../tables/watched-schema.ts";
 import { deleteMarks, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 
@@ -25,15 +26,7 @@ export const erasedMark = "erased";
 export function eraseRows({ sql, capture, recorder, runner, parts, partTables }: MethodsHost): void {
   capture.record(true);
   const schema = capture.watch();
-  // The guard against actions lets such a table lose only one row at a time. So it goes last, when no other has rows.
-  const isCyclic = ({ name, parents }: WatchedTable): boolean => parents.includes(folded(name));
-  const deletions = schema.tables
-    .toSorted((one, other) => Number(isCyclic(one)) - Number(isCyclic(other)))
-    .flatMap((table) => [
-      changeOf(`UPDATE ${modeTable} SET deleting = ?`, [isCyclic(table) ? null : table.number]),
-      changeOf(`DELETE FROM ${quoted(table.name)}`),
-    ])
-    .filter(({ statement }) => schema.hasForeignKeys || statement.startsWith("DELETE"));
+  const deletions = schema.tables.flatMap((table) => emptying(table, schema.hasForeignKeys));
   const changes = [
     ...withoutChecks(withoutTriggers(deletions, schema, false), schema),
     ...schema.searches.map((name) => changeOf(rebuilding(name))),
@@ -47,6 +40,18 @@ export function eraseRows({ sql, capture, recorder, runner, parts, partTables }:
   recorded.exec(valueStatements.removeAll);
   partTables.exec("DELETE FROM replicated_schedules");
   writeMark(recorded, erasedMark, 1);
+}
+
+/** Returns the changes that delete all rows of a table, while the library's guards skip the actions of foreign keys. */
+function emptying(table: WatchedTable, hasForeignKeys: boolean): readonly Change[] {
+  const [name, allow] = [quoted(table.name), `UPDATE ${modeTable} SET deleting = ${table.number}`];
+  const statements = [...(hasForeignKeys ? [allow] : []), `DELETE FROM ${name}`];
+  // The guard lets a table that refers to itself lose only one row. This trigger follows the actions of that row, and allows the next.
+  if (refersToItself(table)) {
+    statements.unshift(`CREATE TRIGGER raft_watch_next AFTER DELETE ON ${name} BEGIN ${allow}; END`);
+    statements.push("DROP TRIGGER raft_watch_next");
+  }
+  return statements.map((statement) => changeOf(statement));
 }
 
 /** Call it if the code has defined its tables again. With a journal among the values, its migrator would not create them once more. */
@@ -79,22 +84,24 @@ export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
   if (deleteAllDeletesAlarm) host.parts.schedules.deleteAlarm();
 }
 
-/** Also drops views and triggers. */
-export function dropTables(host: MethodsHost, isChosen = (_name: string): boolean => true): void {
-  const { entries, searches, tables } = host.capture.watch();
-  const names = [...searches, ...tables.map(({ name }) => name)].filter(isChosen);
-  const sql = new ClassSql(host, "tables");
-  try {
-    sql.exec("PRAGMA foreign_keys = OFF");
-    for (const { type, name } of entries) {
-      if ((type === "view" || type === "trigger") && isChosen(name)) sql.exec(`DROP ${type} IF EXISTS ${quoted(name)}`);
-    }
-    // An ordinary FTS5 table takes the table of its rows with it.
-    for (const name of names) sql.exec(`DROP TABLE IF EXISTS ${quoted(name)}`);
-    sql.finish();
-  } finally {
-    sql.close();
-  }
+/** Also drops views and triggers. If it throws an error, it has dropped nothing. */
+export function dropTables({ sql, capture, runner }: MethodsHost, isChosen = (_name: string): boolean => true): void {
+  const { entries } = capture.watch();
+  // An ordinary FTS5 table takes the table of its rows with it.
+  const rowsTables = entries
+    .filter((one) => hasRowsTable(one) && isChosen(one.name))
+    .map(({ name }) => rowsTableOf(name));
+  const chosen = entries.filter(
+    ({ name, tbl_name: table }) => isChosen(name) || isChosen(table) || rowsTables.includes(name),
+  );
+  if (chosen.length === 0) return;
+  runner.attempt(() =>
+    capture.redefine((recorded) =>
+      withoutForeignKeyChecks(recorded, () =>
+        dropDefinitions(recorded, chosen, (keys) => refuseLongSearches(sql, keys)),
+      ),
+    ),
+  );
 }
 
 /** Returns the function that stores the values and the alarm again. They were set after `deleteAll`, so no setup may replace them. */

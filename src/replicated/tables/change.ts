@@ -7,7 +7,7 @@ export interface Change {
   readonly statement: string;
   /** Made by `encodeValue`, because a method can change its arrays afterwards. */
   readonly bindings: Uint8Array;
-  /** How it failed (`failureOf`). Only 0.2.0 has recorded statements that failed. */
+  /** How it failed (`failureOf`). Only 0.2.0 and `RowCapture.redefine` record statements that failed. */
   readonly failure: string | null;
   /** Whether the rows after it are those that the class has seen. Only the leader has this, and not the log. */
   readonly isSame?: (() => boolean) | undefined;

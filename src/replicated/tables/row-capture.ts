@@ -11,8 +11,9 @@ import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../sq
 import { cutPrefixes } from "../../sql/table-cut.ts";
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql, SqlRow } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { failureOf } from "../base/replicated-class.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
@@ -246,6 +247,26 @@ export class RowCapture {
     } finally {
       repeat(changes.slice(position + 1), this.sql);
     }
+  }
+
+  /** Runs statements of the library that change definitions. Every node repeats them, and no trigger notes their rows. */
+  redefine(work: (recorded: Sql) => void): void {
+    this.lastWrite.hold();
+    this.record(false);
+    this.unwatch();
+    const recorded = this.recorder.watch(this.sql);
+    work({
+      exec: <Row extends SqlRow>(text: string, ...values: Value[]) => {
+        try {
+          return recorded.exec<Row>(text, ...values);
+        } catch (error) {
+          // A write that ends with `FAIL` keeps its changes.
+          const isWrite = readStatements(text)[0]?.kind === "write";
+          if (isWrite) this.recorder.add({ ...changeOf(text, values), failure: failureOf(error) });
+          throw error;
+        }
+      },
+    });
   }
 
   /**
