@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
+import { places } from "../support/places.ts";
 import { steady } from "../support/steady-timing.ts";
 import type { Order, Turn } from "../support/ways-out-worker.ts";
 import { patience } from "./patience.ts";
@@ -151,6 +152,7 @@ test.each([
   ["later", ["returnedStub", "nestedStub", "returnedFunction", "webSocket", "callback", "target", "pipe"]],
   ["later", ["upload", "fetchUpload"]],
   ["later", ["fixedUpload", "streamArgument"]],
+  ["later", ["responseArgument"]],
   ["lazy", ["returnedStub", "webSocket", "callback", "upload"]],
 ] as const)(
   "channels that a wrapped class has opened earlier wait for the commit of a %s turn: %j",
@@ -158,6 +160,10 @@ test.each([
     expect(await escapes("WRAPPED", turn, [...ways])).toEqual([]);
   },
 );
+
+test("the result of a callback waits for the commit, wherever the callback is within an argument", async () => {
+  expect(await escapes("WRAPPED", "later", Object.keys(places))).toEqual([]);
+});
 
 test("new WebSocket() in a wrapped class throws, and names the remedy", async () => {
   expect(await order({ on: "WRAPPED", name: "uses", action: "use", ways: ["newWebSocket"] })).toContain("Use fetch()");

@@ -4,6 +4,7 @@ import { connect } from "cloudflare:sockets";
 import { DurableObject, env as workerEnv, exports, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import { replicas, replicate, Replicated, type Wrapped } from "../../src/index.ts";
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
+import { type Place, places, putAt, takeFrom } from "./places.ts";
 
 export type Turn = "first" | "later" | "lazy" | "timer" | "synced" | "failing";
 
@@ -71,6 +72,15 @@ export class Mail extends WorkerEntrypoint {
 
   async askTarget(question: Question): Promise<string> {
     return await this.send(await question.answer());
+  }
+
+  async askWithin(value: unknown, path: readonly Place[]): Promise<string> {
+    const back = (await takeFrom(value, path)) as () => Promise<string>;
+    return await this.send(await back());
+  }
+
+  async readResponse({ body }: Response): Promise<string> {
+    return await this.read(body!);
   }
 
   async read(stream: ReadableStream): Promise<string> {
@@ -171,6 +181,19 @@ const channels: Record<string, () => Way | Promise<Way>> = {
     feed(new TransformStream(), (body) => fetch(new Request(`${API}/upload`, { method: "POST", body }))),
   fixedUpload: () => feed(new FixedLengthStream(1000), (body) => MAIL.fetch(API, { method: "POST", body })),
   streamArgument: () => feed(new IdentityTransformStream(), (body) => MAIL.read(body)),
+  responseArgument: () => feed(new IdentityTransformStream(), (body) => MAIL.readResponse(new Response(body))),
+  ...Object.fromEntries(
+    (Object.keys(places) as Place[]).map((place) => [
+      place,
+      () =>
+        answerTo((answer) =>
+          MAIL.askWithin(
+            putAt(() => answer, [place]),
+            [place],
+          ),
+        ),
+    ]),
+  ),
 };
 
 /** Ordinary uses of what the library wraps. Each returns what it has seen. */

@@ -37,6 +37,12 @@ export function gatedRequest(gates: Gates, request: Request): Request {
   return body === request.body ? request : new Request(request, { method: request.method, body });
 }
 
+export function withGatedBody(gates: Gates, message: Request | Response): Request | Response {
+  if (message instanceof Request) return gatedRequest(gates, message);
+  const body = message.body && gatedUpload(gates, message.body);
+  return body === message.body ? message : new Response(body, message);
+}
+
 /** All bodies from the runtime are byte streams, and only those have such a reader (Streams standard, 4.2.4). */
 function isOfBytes(stream: ReadableStream): boolean {
   try {
@@ -73,7 +79,7 @@ export function gatedCallback(gates: Gates, value: object, hooks: CallbackHooks)
     (callback: unknown): Callback =>
     (...args) =>
       run(() => Reflect.apply(callback as Callback, value, hooks.incoming(args) as unknown[]));
-  if (typeof value === "function") return Object.assign(gated(value), value);
+  if (typeof value === "function") return gated(value);
   return new Proxy(value, {
     get: (_, name) => {
       const isOpen = value instanceof OpenTarget && name !== "then" && name !== "dup";
