@@ -1,12 +1,13 @@
 /** Keeps the pragmas that a class sets to its call or its instance: on the node's connection they would stay, and reach no other node. */
 
-import { keyIndexes } from "../../sql/definitions.ts";
-import { mentionOfRow, quoted } from "../../sql/table-shape.ts";
+import { type ForeignKey, keyIndexes } from "../../sql/definitions.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import { listed, literal, mentionOfRow, quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents, writtenTables } from "./reach.ts";
 import { type Statement, tableAfter } from "./statement.ts";
-import { keysTo, refuseLongSearches } from "./searched-keys.ts";
+import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** The statements that every node runs before and after a definition. */
@@ -21,16 +22,16 @@ type Name = keyof typeof defaults;
 /** What the later calls of a wrapped class take over. */
 export type LastingPragmas = { [Kept in Exclude<Name, "defer_foreign_keys">]?: boolean };
 
-/** What a later turn takes over. */
-export interface KeptPragmas {
-  readonly checksKeys: boolean;
-  readonly defersKeys: boolean;
-  readonly altersAsBefore: boolean;
-}
+/** A trigger ends a statement with this and the name of the parent, where the action of a foreign key would change a row. */
+const actionMark = "raft_action_for ";
+/** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
+let explained = 0;
 
 /**
  * SQLite ignores `foreign_keys = OFF` within a transaction, and each call is one. So the checks are deferred and then discarded,
- * and triggers skip the actions of `DROP TABLE`.
+ * and triggers skip the actions.
+ *
+ * A pragma takes effect at once. Only `lasting` carries it beyond the turn, and it takes no `OFF` that a plain object ignores.
  */
 export class ClassPragmas {
   /** Whether checks have been deferred, so that they are due at the end of the call. */
@@ -58,8 +59,9 @@ export class ClassPragmas {
   /** Begins a run of a wrapped class with the pragmas of its instance, and stores their changes there. */
   takeOver(lasting: LastingPragmas): void {
     this.lasting = lasting;
-    const { foreign_keys: checksKeys = true, legacy_alter_table: altersAsBefore = false } = lasting;
-    this.resume({ checksKeys, defersKeys: false, altersAsBefore });
+    for (const [name, isOn] of Object.entries(lasting) as [Name, boolean][]) {
+      if (isOn !== defaults[name]) this.set(name, isOn);
+    }
   }
 
   /** Call it for `deleteAll`, which gives a plain object a new connection. */
@@ -69,19 +71,23 @@ export class ClassPragmas {
     }
   }
 
-  suspend(): KeptPragmas {
-    const {
-      foreign_keys: checksKeys,
-      defer_foreign_keys: defersKeys,
-      legacy_alter_table: altersAsBefore,
-    } = this.values;
-    return { checksKeys, defersKeys, altersAsBefore };
+  get defersKeys(): boolean {
+    return this.values.defer_foreign_keys;
   }
 
-  resume({ checksKeys, defersKeys, altersAsBefore }: KeptPragmas): void {
-    if (!checksKeys) this.set("foreign_keys", false);
-    if (defersKeys) this.set("defer_foreign_keys", true);
-    if (altersAsBefore) this.set("legacy_alter_table", true);
+  deferKeys(): void {
+    this.set("defer_foreign_keys", true);
+  }
+
+  /** Call it if the first write after a commit has failed. A plain object begins no transaction for one that does not compile. */
+  firstWriteFailed(text: string, values: readonly Value[]): void {
+    if (this.lasting === null) return;
+    explained += 1;
+    try {
+      this.sql.exec(`EXPLAIN /* ${explained} */ ${text}`, ...values).toArray();
+    } catch {
+      this.isUncommitted = false;
+    }
   }
 
   /** Returns the statement to run in place of this pragma. */
@@ -135,24 +141,33 @@ export class ClassPragmas {
   }
 
   /**
-   * Returns what keeps a write of a wrapped class from running the actions that it has switched off; null if it needs nothing. Throws
-   * an error for any other class, and if the statement itself writes to a referring table, where no trigger could skip only the actions.
+   * Returns what keeps a write from running the actions that the class has switched off; null if it needs nothing. A wrapped class
+   * skips them. No trigger can skip only the actions on a table that the statement itself writes, so there they end the statement.
    */
   frameOfWrite(statement: Statement, schema: WatchedSchema): Frame | null {
     if (this.hasForeignKeys) return null;
-    const [parents, written] = [actingParents(statement, schema), writtenTables(statement, schema)];
-    const children = ({ name }: WatchedTable): readonly WatchedTable[] => childrenOf(folded(name), schema);
-    const parent = parents.find(
-      (one) => this.lasting === null || children(one).some((child) => written.includes(child)),
-    );
-    if (parent !== undefined) {
-      throw new Error(
-        `PRAGMA foreign_keys = OFF can't keep this statement from changing the rows that refer to ${parent.name}. ` +
-          "Use UPDATE or ON CONFLICT DO UPDATE and keep the keys, or copy the rows to a new table and drop the old one.",
-      );
-    }
     this.hasIgnoredKeys = true;
-    return parents.length === 0 ? null : this.keepingRows([...new Set(parents.flatMap(children))]);
+    const parents = actingParents(statement, schema).map(({ name }) => folded(name));
+    if (parents.length === 0) return null;
+    const written = writtenTables(statement, schema);
+    const children = [...new Set(parents.flatMap((parent) => childrenOf(parent, schema)))];
+    const skipped = children.filter((child) => this.lasting !== null && !written.includes(child));
+    const keys = parents
+      .flatMap((parent) => keysTo(this.sql, parent, schema))
+      .filter(({ child }) => skipped.every(({ name }) => name !== child));
+    return withTriggers([...this.keepingRows(skipped), ...keys.flatMap((key) => this.stoppingActions(key))]);
+  }
+
+  /** Throws the refusal if a trigger of `frameOfWrite` has caused this error. */
+  refuseAction(error: unknown): void {
+    const parent = new RegExp(`^${actionMark}(.*?): SQLITE_CONSTRAINT`, "s").exec(
+      error instanceof Error ? error.message : "",
+    )?.[1];
+    if (parent === undefined) return;
+    throw new Error(
+      `PRAGMA foreign_keys = OFF can't keep this statement from changing the rows that refer to ${parent}. ` +
+        "Use UPDATE or ON CONFLICT DO UPDATE and keep the keys, or copy the rows to a new table and drop the old one.",
+    );
   }
 
   /**
@@ -167,21 +182,27 @@ export class ClassPragmas {
   }
 
   /** Returns the triggers that skip all updates and deletions in these tables. */
-  private keepingRows(tables: readonly WatchedTable[]): Frame {
-    const guards = tables.flatMap(({ name, number }) =>
-      ["UPDATE", "DELETE"].map((event) => ({
-        trigger: `raft_watch_keep_${number}_${event}`,
-        on: `${event} ON ${quoted(name)}`,
-        mention: event === "UPDATE" ? mentionOfRow(this.sql, name) : "",
-      })),
-    );
-    return {
-      before: guards.map(
-        ({ trigger, on, mention }) =>
-          `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,
-      ),
-      after: guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`),
-    };
+  private keepingRows(tables: readonly WatchedTable[]): readonly string[] {
+    return tables.flatMap(({ name }) => [
+      `BEFORE UPDATE ON ${quoted(name)} BEGIN SELECT RAISE(IGNORE);${mentionOfRow(this.sql, name)} END`,
+      `BEFORE DELETE ON ${quoted(name)} BEGIN SELECT RAISE(IGNORE); END`,
+    ]);
+  }
+
+  /** Returns the triggers that end a statement at an action of this key. SQLite runs an action when the row has lost its parent. */
+  private stoppingActions(key: ForeignKey): readonly string[] {
+    const { child, parent, from } = key;
+    const old = from.map((column) => `OLD.${quoted(column)}`);
+    const isParent = parentColumns(this.sql, key).map((column, at) => `p.${quoted(column)} = +${old[at] ?? "NULL"}`);
+    const isLost = [
+      ...old.map((value) => `${value} IS NOT NULL`),
+      `NOT EXISTS (SELECT 1 FROM ${quoted(parent)} AS p WHERE ${isParent.join(" AND ") || "1"})`,
+    ];
+    const stop = `ON ${quoted(child)} WHEN ${isLost.join(" AND ")} BEGIN SELECT RAISE(ABORT, ${literal(actionMark + parent)});`;
+    return [
+      `BEFORE UPDATE OF ${listed(from)} ${stop}${mentionOfRow(this.sql, child)} END`,
+      `BEFORE DELETE ${stop} END`,
+    ];
   }
 
   /** Returns what makes each node run this definition by the present pragmas. */
@@ -189,7 +210,7 @@ export class ClassPragmas {
     const dropped = this.hasForeignKeys ? undefined : tableAfter("drop", statement);
     if (dropped !== undefined) {
       this.hasIgnoredKeys = true;
-      const guards = this.keepingRows(childrenOf(dropped, schema()));
+      const guards = withTriggers(this.keepingRows(childrenOf(dropped, schema())));
       // Deferred checks still look for the children of each dropped row.
       const keys = keysTo(this.sql, dropped, schema());
       if (schema().tables.some(({ name }) => folded(name) === dropped)) refuseLongSearches(this.sql, keys);
@@ -222,4 +243,12 @@ export class ClassPragmas {
   private get defers(): boolean {
     return this.values.defer_foreign_keys || !this.hasForeignKeys;
   }
+}
+
+/** @param triggers the text of each after its name */
+function withTriggers(triggers: readonly string[]): Frame {
+  return {
+    before: triggers.map((trigger, at) => `CREATE TRIGGER raft_watch_keep_${at} ${trigger}`),
+    after: triggers.map((_, at) => `DROP TRIGGER IF EXISTS raft_watch_keep_${at}`),
+  };
 }

@@ -53,10 +53,15 @@ export function refuseLongSearches(sql: Sql, keys: readonly ForeignKey[]): void 
   );
 }
 
+/** Returns the columns to which a key refers, as SQLite compares names. */
+export function parentColumns(sql: Sql, { parent, to }: ForeignKey): readonly string[] {
+  const select = "SELECT name FROM pragma_table_xinfo(?) WHERE pk > 0 ORDER BY pk";
+  return to.length > 0 ? to : Array.from(sql.exec<{ name: string }>(select, parent), ({ name }) => folded(name));
+}
+
 function canUseIndex(sql: Sql, key: ForeignKey): boolean {
-  const select = "SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk";
-  const columns = sql.exec<{ name: string; pk: number }>(select, key.parent).toArray();
-  const to = key.to.length > 0 ? key.to : columns.flatMap(({ name, pk }) => (pk > 0 ? folded(name) : []));
+  const columns = sql.exec<{ name: string }>("SELECT name FROM pragma_table_xinfo(?)", key.parent).toArray();
+  const to = parentColumns(sql, key);
   // SQLite searches nothing for a key that does not fit its parent.
   if (to.length !== key.from.length || to.some((one) => columns.every(({ name }) => folded(name) !== one))) return true;
   const isChild = key.from.map((column, at) => `p.${quoted(to[at] ?? "")} = c.${quoted(column)}`).join(" AND ");

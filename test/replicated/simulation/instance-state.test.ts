@@ -88,6 +88,28 @@ test("foreign keys stay off until the instance ends, unless a plain object would
   expect(await exec("PRAGMA foreign_keys")).toEqual(["1"]);
 });
 
+test.for([
+  ["ALTER TABLE notes ADD COLUMN text", "0"],
+  ["CREATE TABLE notes (text)", "0"],
+  ["INSERT INTO missing VALUES (1)", "0"],
+  ["INSERT INTO notes VALUES (NULL)", "1"],
+  ["INSERT INTO notes VALUES (json('{'))", "1"],
+  ["DELETE FROM notes WHERE 0", "1"],
+  ["ANALYZE", "1"],
+] as const)("after %s and an OFF, other calls find foreign_keys = %s while a timer runs", async ([text, expected]) => {
+  await exec("CREATE TABLE notes (text NOT NULL)");
+  await call(({ storage: { sql } }) => {
+    try {
+      sql.exec(text);
+    } catch {
+      // Constructors ignore such errors.
+    }
+    sql.exec("PRAGMA foreign_keys = OFF");
+    setInterval(() => undefined, 1000);
+  });
+  expect(await exec("PRAGMA foreign_keys")).toEqual([expected]);
+});
+
 test("locks that are requested and ended after unseen waits run one after the other", async () => {
   const add: Work = async (ctx) => {
     await waitUnseen(3000);

@@ -1,7 +1,11 @@
-/** Tests migrations that switch foreign keys on again before they end. */
+/** Tests calls and migrations that switch foreign keys off. */
 
 import { expect, test } from "vitest";
+import { readStatements } from "../../../src/replicated/tables/statement.ts";
+import { Random } from "../../sim/random.ts";
+import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
+import { exactRows } from "../copies.ts";
 
 class Family extends TestClass {
   create(): void {
@@ -34,3 +38,56 @@ test("a later rebuild keeps the children on every node, and a later deletion cas
 test("a transaction that begins without foreign keys stays so", () => {
   expect(new ClassNode(new Family()).apply(write("switchWithin"))).toMatchObject({ value: [{ foreign_keys: 0 }] });
 });
+
+class Tree extends TestClass {
+  schema = "";
+
+  create(): void {
+    this.sql.exec(this.schema);
+  }
+
+  withoutKeys(text: string): void {
+    this.sql.exec(`PRAGMA foreign_keys = OFF; ${text}`);
+  }
+}
+
+function drawTree(random: Random): { schema: string; text: string } {
+  const action = (): string => random.pick(["CASCADE", "SET NULL"]);
+  const actions = (): string => `ON DELETE ${action()} ON UPDATE ${action()}`;
+  const id = (): number => random.pick([1, 2, 3, 4, 5]);
+  const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY);
+    CREATE TABLE posts (id INTEGER PRIMARY KEY, up INTEGER REFERENCES posts ${actions()}, user INTEGER REFERENCES users (id) ${actions()});
+    CREATE TRIGGER farewell AFTER DELETE ON users BEGIN INSERT INTO posts VALUES (NULL, 1, NULL); END;
+    INSERT INTO users VALUES (1), (2), (3), (4), (5);
+    INSERT INTO posts VALUES (1, NULL, ${id()}), (2, 1, ${id()}), (3, ${random.pick([1, 2])}, NULL), (4, ${random.pick([2, 3])}, ${id()})`;
+  const text = random.pick([
+    `DELETE FROM posts WHERE id = ${id()}`,
+    `DELETE FROM users WHERE id = ${id()}`,
+    `REPLACE INTO posts VALUES (${id()}, NULL, ${id()})`,
+    `UPDATE posts SET id = id + 10 WHERE id = ${id()}`,
+  ]);
+  return { schema, text };
+}
+
+test.for([false, true])(
+  "a write without foreign keys is refused exactly if an action would change a row (wrapped: %s)",
+  (isWrapped) => {
+    const refusals = Array.from({ length: 30 }, (_, seed) => {
+      const { schema, text } = drawTree(new Random(seed, "tree"));
+      const [before, off, on] = ["", `PRAGMA foreign_keys = OFF; ${text}`, text].map((more) => {
+        const plain = new NodeSql();
+        for (const { text: one } of readStatements(`${schema}; ${more}`)) plain.exec(one);
+        return exactRows(plain);
+      });
+      const nodes = [1, 2].map(() => new ClassNode(Object.assign(new Tree(), { schema })));
+      for (const { object } of nodes) Object.assign(object, { isWrapped });
+      const result = nodes[0]!.apply(write("withoutKeys", text), {}, nodes.slice(1));
+      const acts = String(on) !== String(off);
+      const outcome = result.kind === "threw" ? String(result.error) : result.kind;
+      expect(`${text}: ${outcome}`).toMatch(acts ? /the rows that refer to/ : /: returned$/);
+      for (const { sql } of nodes) expect(exactRows(sql)).toEqual(acts ? before : off);
+      return acts;
+    });
+    expect(new Set(refusals).size).toBe(2);
+  },
+);
