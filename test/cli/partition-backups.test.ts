@@ -178,7 +178,6 @@ test.each([
 ])("a tenant that is renamed into %s is found by its new name", async (into, count) => {
   await raftctl("--group orders backup");
   await raftctl("group put more --partitions 3");
-  for (const index of [0, 1]) server.runClock(`orders._p2.${index}`);
   const restore = `--group orders restore --into ${into} --only acme/`;
   for (const words of ["--prefix a/", "--tenant acme --prefix a/"]) {
     expect(await raftctl(`${restore} ${words}`, 2)).toContain("another partition");
@@ -316,7 +315,6 @@ describe("the move of a tenant", () => {
   });
 
   test("warns if a repetition overwrites other content, and names the way back", async () => {
-    server.runClock("v2");
     await raftctl(move);
     expect(await raftctl(move)).not.toContain("overwritten");
     await raftctl("--group v2 backup");

@@ -20,7 +20,7 @@ import { hasLastState } from "./own-state.ts";
 import { askLeader, type Present } from "./present.ts";
 import { recordRenewals } from "./renewals.ts";
 
-/** The last revisions may have no events. Then only a progress message ends the changes. */
+/** If the nodes can't say that the last revisions have no events, only a progress message ends the changes. */
 const progressMs = 1000;
 
 /**
@@ -88,10 +88,10 @@ class Recorder {
     for (let since = before.revision; since < last;) {
       const part = new CompressedExport({ group: this.group, since, revision: last, timeMs }, lagMs);
       const changed = new Set<KeyText>();
-      let revision: number | null = null;
+      let revision: number | null = since;
       // An object ends with a whole revision.
-      while (revision === null || (revision < last && !part.isLarge)) {
-        const next = await this.nextItems(watch);
+      while (revision === null || revision === since || (revision < last && !part.isLarge)) {
+        const next = await this.nextItems(watch, revision);
         await this.add(part, next.items);
         for (const { key } of next.items) changed.add(latin1FromBytes(key));
         revision = next.reached;
@@ -106,9 +106,16 @@ class Recorder {
     }
   }
 
-  /** `reached` is the revision that these items complete. Null if they end within one. */
-  private async nextItems(watch: StoreWatch): Promise<{ items: readonly Item[]; reached: number | null }> {
+  /** `reached` is the revision that these items complete, and `after` that of the items before. Null if they end within one. */
+  private async nextItems(
+    watch: StoreWatch,
+    after: number | null,
+  ): Promise<{ items: readonly Item[]; reached: number | null }> {
     const { revision: last } = this.present;
+    // A restore skips revisions, which have neither events nor times.
+    if (after !== null && (await this.timeOf(after + 1)) === Number.POSITIVE_INFINITY && this.hasTimes) {
+      if (![...this.times.keys()].some((revision) => revision <= last)) return { items: [], reached: last };
+    }
     const message = await watch.next();
     if (message === undefined || message.type === "canceled") {
       throw new ApiError(message?.reason === "compacted" ? "compacted" : "unavailable", "The changes ended early.");

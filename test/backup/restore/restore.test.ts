@@ -463,7 +463,6 @@ test("exact refuses a prefix that was meant to select keys", async () => {
 test("an empty backup empties a group only on request", async () => {
   const { client } = await backedUp();
   await client.post("/v1/groups/typo/backups");
-  client.runClock("default");
   const path = "/v1/groups/typo/restore?into=default&exact=true";
   expect(await client.post(path)).toMatchObject({ error: { code: "not_confirmed" } });
   expect(await client.pairs()).toHaveLength(3);

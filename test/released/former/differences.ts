@@ -96,12 +96,7 @@ export const differences: readonly Difference[] = [
   },
   {
     failure:
-      /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise)/,
+      /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise|rise only after a whole export|no write that comes just before it)/,
     step: "always raises the target to a revision with 16 digits",
-  },
-  {
-    failure: /^test\/backup\/\S+ > an empty backup empties a group only on request: .*timed out/,
-    unpromised:
-      "that a restore needs no clock in the test's fake group, whose backup after a raise awaits a progress message",
   },
 ];
