@@ -1,6 +1,8 @@
 /** Puts a network of its own between a node and its peers, which can lose, delay or repeat calls. */
 
 import type { Env } from "../env.ts";
+import { internalOrigin } from "../protocol/calls.ts";
+import { meetMethod } from "../replicated/codec/claim.ts";
 
 export interface PeerCall {
   /** The name of the peer's object. */
@@ -14,7 +16,7 @@ export interface PeerCall {
 
 type Options = DurableObjectNamespaceGetDurableObjectOptions;
 
-/** Returns a namespace for a node, of which it uses only `getByName` and `fetch`. `carry` makes each call. */
+/** Returns a namespace for a node, of which it uses only `getByName`, `fetch` and `meetMethod`. `carry` makes each call. */
 export function networkOver(
   namespace: Env["RAFT_NODE"],
   carry: (call: PeerCall) => Promise<Response>,
@@ -26,6 +28,19 @@ export function networkOver(
         const init = typeof input === "string" ? given : { ...initOf(input), ...given };
         const send = (sent = init): Promise<Response> => namespace.getByName(to, options).fetch(url, sent);
         return carry({ to, url, init, locationHint: options?.locationHint, send });
+      },
+      // It travels as an empty request, so that the same faults and delays reach it. The platform never repeats an RPC.
+      [meetMethod]: async (...args: unknown[]): Promise<unknown> => {
+        let result: Promise<unknown> | undefined;
+        const send = async (): Promise<Response> => {
+          const meet = Reflect.get(namespace.getByName(to, options), meetMethod) as (
+            ...all: unknown[]
+          ) => Promise<unknown>;
+          await (result ??= meet(...args));
+          return new Response(null);
+        };
+        await carry({ to, url: internalOrigin, init: {}, locationHint: options?.locationHint, send });
+        return await result;
       },
     }),
   };

@@ -61,6 +61,12 @@ const syncLibraries = [
   { library: "TinyBase", binding: "TABLES", connect: joinTinyBase, savedPath: "/saved-tables" },
 ];
 
+test("an agent reads and forwards the e-mails of routeAgentEmail, also after a stopped leader", async () => {
+  expect(await (await post("/mail/inbox", "first")).text()).toBe("first@example.com");
+  await cluster.stopLeader({ binding: "CLERK", group: "inbox" });
+  expect(await (await post("/mail/inbox", "second")).text()).toBe("first-second@example.com");
+});
+
 describe.each([
   {
     fault: "a stopped leader",

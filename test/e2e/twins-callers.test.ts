@@ -106,6 +106,7 @@ test.each(
 const plainClass = `import { DurableObject } from "cloudflare:workers";
   class Plain extends DurableObject {
     add() { const count = (this.ctx.storage.kv.get("count") ?? 0) + 1; this.ctx.storage.kv.put("count", count); return count; }
+    counter() { return () => this.add(); }
     page() { return new Response("home"); }
     fail() { throw new DOMException("stop", "AbortError"); }
   }`;
@@ -151,7 +152,7 @@ test("a class that is wrapped under its old name warns of each plain object with
   expect(await addInPlain()).toEqual([2, 2]);
 });
 
-test("a caller or a node of 0.6.0 fails a call with a body, and names the release that it needs", async () => {
+test("a caller or a node of 0.6.0 fails a call with a body or a function, and names the release that it needs", async () => {
   const packed = readFileSync(join(projectPath, "test/released/e4259999-replicated.js.br"));
   writeFileSync(join(folder, "released.js"), brotliDecompressSync(packed));
   const entry = writeWorker(
@@ -160,11 +161,13 @@ test("a caller or a node of 0.6.0 fails a call with a body, and names the releas
     export class Old extends released.replicate(Plain) {}
     export class New extends present.replicate(Plain) {}`,
     `(input.nodes === "Old" ? present : released).replicas(env[input.nodes])
-      .getByName("a", { timeoutMs: 40000 })[input.method](input.hasBlob && new Blob([])).catch(String)`,
+      .getByName("a", { timeoutMs: 40000 })[input.method](input.hasCallback ? String : input.hasBlob && new Blob([])).catch(String)`,
   );
   const { post, stop } = await start({ entry, objects: { Old: "Old", New: "New" } });
   onTestFinished(stop);
   expect(await post({ nodes: "Old", method: "add", hasBlob: true })).toMatch(/class Blob.*0\.7\.0/);
+  expect(await post({ nodes: "Old", method: "add", hasCallback: true })).toMatch(/a function.*0\.8\.0/);
+  expect(await post({ nodes: "New", method: "counter" })).toContain("needs durable-raft 0.8.0");
   expect(await post({ nodes: "Old", method: "add" })).toBe(1);
   expect(await post({ nodes: "New", method: "page" })).toContain("needs durable-raft 0.7.0");
   expect(await post({ nodes: "New", method: "fail" })).toBe("AbortError: stop");

@@ -18,6 +18,12 @@ export const encodingHeader = "x-replicated-encoding";
  */
 export const turnMethod = "#turn";
 
+/**
+ * The only RPC method of a node. It takes the names of claims, and either receives the references that a caller lends to one call, or
+ * returns a lease for each reference of a result.
+ */
+export const meetMethod = "#meet";
+
 export interface Claim {
   readonly node: string;
   readonly id: Uint8Array;
@@ -46,6 +52,12 @@ export function interrupted(cause?: unknown): Error {
   }
   const text = "This call was interrupted. It may have taken effect in part, and will not run again.";
   return Object.assign(new Error(cause instanceof Error ? `${text} ${cause.message}` : text), { interrupted: true });
+}
+
+export function lostReference(): Error {
+  const text =
+    "This function or target belongs to an instance of the object that has ended. Ask the object for a new one.";
+  return Object.assign(new Error(text), { interrupted: true });
 }
 
 export function isInterrupted(result: CallResult): boolean {

@@ -10,6 +10,7 @@ import {
 } from "@tldraw/sync-core";
 import type { TLRecord } from "@tldraw/tlschema";
 import { Agent } from "agents";
+import type { AgentEmail } from "agents/email";
 import {
   convertToModelMessages,
   createGateway,
@@ -42,6 +43,12 @@ export class PlainClerk extends Agent<Env, string[]> {
   override async onRequest(request: Request): Promise<Response> {
     const { textStream } = streamText({ model: modelOf(this.env), prompt: await request.text() });
     return createTextStreamResponse({ stream: textStream });
+  }
+
+  async onEmail(email: AgentEmail): Promise<void> {
+    const text = new TextDecoder().decode(await email.getRaw());
+    this.setState([...this.state, text]);
+    await email.forward(`${this.state.join("-")}@example.com`);
   }
 
   async askLater(prompt: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Wraps the classes of the libraries, and reaches them through the libraries' own routers. */
 
-import { getAgentByName, routeAgentRequest } from "agents";
+import { getAgentByName, routeAgentEmail, routeAgentRequest } from "agents";
 import { routePartykitRequest } from "partyserver";
 import { getWsServerDurableObjectFetch } from "tinybase/synchronizers/synchronizer-ws-server-durable-object";
 import { movable, replicas, replicate } from "../../../src/index.ts";
@@ -24,6 +24,18 @@ interface Env {
   readonly TABLES: DurableObjectNamespace<Tables>;
 }
 
+/** Passes the body to an agent as an e-mail, and returns the address to which the agent forwards it. */
+async function deliver({ body, headers }: Request, agentId: string, env: Env): Promise<string> {
+  const forwarded: string[] = [];
+  const forward = (to: string): Promise<void> => Promise.resolve(void forwarded.push(to));
+  const email = { from: "a@example.com", to: "b@example.com", headers, raw: body, rawSize: 0, forward };
+  const resolver = () => Promise.resolve({ agentName: "CLERK", agentId });
+  await routeAgentEmail(email as unknown as ForwardableEmailMessage, { CLERK: replicas(env.CLERK) } as never, {
+    resolver,
+  });
+  return forwarded.join();
+}
+
 async function route(request: Request, env: Env): Promise<Response | null> {
   const [, kind, name = ""] = new URL(request.url).pathname.split("/");
   const moving = replicas(env.MOVED_CLERK).movingFrom(env.OLD_CLERK);
@@ -35,6 +47,8 @@ async function route(request: Request, env: Env): Promise<Response | null> {
         OLD: env.OLD_CLERK,
         MOVING: moving,
       });
+    case "mail":
+      return new Response(await deliver(request, name, env));
     case "later":
       await (await getAgentByName(replicas(env.CLERK), name)).askLater(await request.text());
       return new Response("scheduled");

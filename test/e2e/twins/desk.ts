@@ -61,6 +61,14 @@ export class PlainDesk extends DurableObject {
     return new (class Counter extends RpcTarget {})();
   }
 
+  subscribe(callback: { dup(): unknown }): void {
+    callback.dup();
+  }
+
+  async offerSink(callback: (sink: WritableStream) => Promise<void>): Promise<void> {
+    await callback(new WritableStream());
+  }
+
   async waitInTransaction(): Promise<void> {
     await this.ctx.storage.transaction(async (open) => {
       await open.put("a", 1);

@@ -42,17 +42,28 @@ export const refusals: Readonly<Record<string, Refusal>> = {
   },
   "a getter that a caller uses": {
     remedy: "Make it a method",
-    attempts: { "a getter": ({ get }) => get().settings, "a field of a getter": ({ get }) => get().settings.limit },
+    attempts: {
+      "a getter": ({ get }) => get().settings,
+      "a field of a getter": ({ get }) => get().settings.limit,
+      "a getter of a returned target": async ({ get }) => await (await get().target()).count,
+    },
   },
-  "a stream, function, `RpcTarget` or stub as argument or result": {
+  "a stream or a stub of the platform as argument or result": {
     remedy: "plain data",
     attempts: {
       "a stream": ({ get }) => get().echo(new Blob([]).stream()),
-      "a function": ({ get }) => get().echo(String),
-      "a method of a returned target": ({ get }) => get().target().add(),
-      "a stub": ({ get }) => get().echo(get()),
+      "a borrowed function as a result": ({ get }) => get().echo(String),
+      "a borrowed stub as a result": ({ get }) => get().echo(get()),
       "a call's promise": ({ get }) => get().echo(get().count()),
     },
+  },
+  "`dup()` of a function or `RpcTarget` that is an argument": {
+    remedy: "Keep the call open",
+    attempts: { "a kept callback": ({ get }) => get().subscribe(String) },
+  },
+  "a `WritableStream` as an argument of a callback": {
+    remedy: "takes the chunks",
+    attempts: { "a sink for a callback": ({ get }) => get().offerSink(String) },
   },
   "a `Blob` or `Headers` as a stored value": {
     remedy: "text or bytes",
