@@ -81,6 +81,14 @@ export const differences: readonly Difference[] = [
 
   // Since 0.8.0.
   {
+    failure: /^test\/cli\/partition-backups\S+ > after an interrupted restore in a new deployment/,
+    unpromised: "that the bucket has the record of a restore. The group has it, and the test's fake group drops it",
+  },
+  {
+    failure: /^test\/(?:cli\/modes\S+ > export .*'--skip-private'|client\/reference\S+ > the tables of each type)/,
+    unpromised: "that no option and no member is added",
+  },
+  {
     failure:
       /^test\/client\/collections\/collection-law\S+ > .*(?:equals the change of the stored JSON for|keeps the hidden data without a warning|that the schema filters warns)/,
     step: "and warns more often if elements have no `id`",
