@@ -78,7 +78,7 @@ const importing = [
 ];
 const columns = ["--key", "--value", "--rows", "--skip-without-key"];
 const cells = [...columns, "--separator", "--key-blanks", "--quotes", "--repeated-header"];
-const exporting = [...store, "--format", "--prefix", "--revision", "--partitions"];
+const exporting = [...store, "--format", "--prefix", "--skip-private", "--revision", "--partitions"];
 
 const has =
   (...flags: readonly string[]) =>

@@ -85,8 +85,8 @@ export const differences: readonly Difference[] = [
     unpromised: "that the bucket has the record of a restore. The group has it, and the test's fake group drops it",
   },
   {
-    failure: /^test\/(?:cli\/modes\S+ > export .*'--skip-private'|client\/reference\S+ > the tables of each type)/,
-    unpromised: "that no option and no member is added",
+    failure: /^test\/client\/reference\S+ > the tables of each type/,
+    unpromised: "that no type gains a member",
   },
   {
     failure:
