@@ -155,9 +155,9 @@ test("a restore that wrote nothing does not make a later one take the old backup
     expect([...(await contentOf(raft, "")).values()]).toEqual(["900", "900", "900"]);
   }));
 
-test("six rollbacks at once all keep their records, so no retry reports an undone write", () =>
+test("rollbacks at once from near and far all keep their records, so no retry reports an undone write", () =>
   atSite(async (site) => {
-    const [raft, tenants] = [await newGroup(site, "shop"), Array.from("abcdef")];
+    const [raft, tenants] = [await newGroup(site, "shop"), Array.from("abcdefghijklmn")];
     const { revision } = await raft.txn({
       success: tenants.map((name) => ({ put: { key: `${name}/n`, value: "100" } })),
     });
@@ -166,7 +166,12 @@ test("six rollbacks at once all keep their records, so no retry reports an undon
     for (const name of tenants) await add(name);
     await site.raftctl("--group shop backup");
     const query = `into=shop&revision=${revision}&exact=true`;
-    await Promise.all(tenants.map((name) => site.ask("weur", "POST", `groups/shop/restore?${query}&only=${name}/`)));
+    // A near caller can write and check its record while that of a far one is on its way.
+    const rollBack = async (name: string, at: number) => {
+      await site.sleep(at < 4 ? 100 * at : 600 * at);
+      await site.ask(at < 4 ? "oc" : "weur", "POST", `groups/shop/restore?${query}&only=${name}/`);
+    };
+    await Promise.all(tenants.map(rollBack));
     for (const name of tenants) await expect(add(name)).rejects.toHaveProperty("code", "result_forgotten");
   }));
 
