@@ -77,7 +77,7 @@ describe.concurrent.each(["handlers", "listeners"])("with %s", (api) => {
   test("a result that can't be sent fails only its call", async () => {
     const room = `unsendable-${api}`;
     const { ask } = await enter(room, api);
-    expect([await call(room, "huge"), await call(room, "callback")]).toEqual(["failed", "failed"]);
+    expect([await call(room, "huge"), await call(room, "symbol")]).toEqual(["failed", "failed"]);
     expect(await ask("echo")).toEqual(["echo"]);
   });
 

@@ -68,6 +68,9 @@ export class MixedNode {
     const path = readdirSync(copy, { recursive: true, encoding: "utf8" }).find(isDatabase) ?? "";
     const database = new DatabaseSync(join(copy, path));
     if (asMerged) {
+      // A node before 0.8.0 lacks this table.
+      const columns = "key, position, jump, create_revision, mod_revision, version, lease, value_bytes";
+      database.exec(`CREATE TABLE IF NOT EXISTS kv_deleted (${columns})`);
       database.exec(`CREATE TABLE kv_merged AS ${indexStatement}; DROP TABLE kv_keys`);
       database.exec("UPDATE kv_meta SET merged_position = last_position");
     }

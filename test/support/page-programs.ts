@@ -32,6 +32,7 @@ export async function compileInNewProject(folder: string, files: Readonly<Record
     "./client": "./src/client/index.ts",
     "./console": "./console.d.ts",
     "./hono": "./src/adapters/hono.ts",
+    "./testing": "./src/local/plugin-reset.ts",
   };
   const sources = readTree().filter(({ path }) => /^src\/.*\.ts$/.test(path));
   const library = [

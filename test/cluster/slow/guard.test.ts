@@ -7,7 +7,7 @@ import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
-import { type Compare, type KeySpan, noLease, type Operation, type TxnOperation } from "../../../src/kv/model.ts";
+import { type Compare, type KeySpan, type Operation, type TxnOperation } from "../../../src/kv/model.ts";
 import type { Query } from "../../../src/kv/query-model.ts";
 import {
   allKeys,
@@ -162,20 +162,22 @@ describe("a writer of a prefix", () => {
     expect((await whole.range(rangeOperation(allKeys))).range.count).toBe(0);
   });
 
-  test.each<[string, (whole: StoreClient, other: StoreClient) => Promise<unknown>]>([
+  test.each<[string, (whole: StoreClient, other: StoreClient, id: string) => Promise<unknown>]>([
     ["a key with a lifetime", (whole) => whole.txn(single(put("b/1", { ttlMs: 60_000 })))],
-    ["a lease of another token", (_, other) => other.grantLease(noLease, 60_000)],
+    ["a lease of another token", (_, other, id) => other.grantLease(id, 60_000)],
   ])("may not revoke %s that gets the id between the check and the commit", async (_, create) => {
     const group = new Group();
     const [whole, own] = [group.store(), group.store(limited(["a/"]))];
     const other = group.store(limited(["b/"], "writer", { name: "bob" }));
-    const id = String(2 ** 52);
+    // The keys with a lifetime get consecutive ids.
+    await whole.txn(single(put("b/0", { ttlMs: 60_000 })));
+    const id = String(Number((await whole.range(rangeOperation(allKeys))).range.items[0]?.lease) + 1);
     const nodes = group.nodes.group();
     const handle = nodes.handle.bind(nodes);
     nodes.handle = async (call) => {
       if (call.path === internalPath.propose) {
         nodes.handle = handle;
-        await create(whole, other);
+        await create(whole, other, id);
       }
       return await handle(call);
     };

@@ -59,9 +59,9 @@ export class Room extends DurableObject {
     return "x".repeat(33 * 2 ** 20);
   }
 
-  callback(): object {
-    this.ctx.storage.kv.put("last", "callback");
-    return { run: () => undefined };
+  symbol(): object {
+    this.ctx.storage.kv.put("last", "symbol");
+    return { name: Symbol("unsendable") };
   }
 }
 

@@ -81,6 +81,10 @@ export const differences: readonly Difference[] = [
 
   // Since 0.8.0.
   {
+    failure: /^test\/e2e\/held-sockets\S+ > .* can't be sent .*expected \[ 'failed', \{\} \]/,
+    step: "Pass functions and `RpcTarget`s in calls of a wrapped class",
+  },
+  {
     failure: /^test\/cli\/partition-backups\S+ > after an interrupted restore in a new deployment/,
     unpromised: "that the bucket has the record of a restore. The group has it, and the test's fake group drops it",
   },
