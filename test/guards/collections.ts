@@ -6,6 +6,8 @@ export const folder = "client/collections";
 
 /** The title selects the properties, and leaves out the examples in the same file. */
 const law = ["client/collections/collection-law", "equals the change of the stored JSON"] as const;
+/** The properties accept a loss that comes with a warning. These examples do not. */
+const kept = [law[0], "keeps the hidden data"] as const;
 const [matching, origins, update] = ["collection-matching", "collection-origins", "collection-update"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -21,14 +23,14 @@ export const guards: Readonly<Record<string, Guard>> = {
     "this.#pair(freeGroups(indexOf, made, stored));",
     ...law,
   ],
-  "spread element loses its fields": [matching, "this.#guess(made, read, isAlone);", "", ...law],
+  "spread element loses its fields": [matching, "this.#guess(made, read, isAlone);", "", ...kept],
   "elements with one fallback share an origin": [
     origins,
     "this.#known.set(copy, old);",
     "this.#known.set(copy, [...this.#known.values()].find((one) => one.value === value) ?? old);",
     ...law,
   ],
-  "id is found only in its own array": [matching, "this.#pair(freeGroups(idOf, copies, gone));", "", ...law],
+  "id is found only in its own array": [matching, "this.#pair(freeGroups(idOf, copies, gone));", "", ...kept],
   "id passes data to another kind": [matching, "isKind(part, kind[0] ?? part)", "true", ...law],
   "untouched number is rounded": [update, "parseExactly(entry.text())", "stored", ...law],
   "computed field is compared by position": [update, "!origins.isOverwritten(after, path)", "false", ...law],

@@ -7,7 +7,7 @@ import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
-import { type Compare, type KeySpan, type Operation, type TxnOperation } from "../../../src/kv/model.ts";
+import type { Compare, KeySpan, Operation, TxnOperation } from "../../../src/kv/model.ts";
 import type { Query } from "../../../src/kv/query-model.ts";
 import {
   allKeys,
