@@ -66,6 +66,12 @@ test("a leader that is cut off does not call back with a write that the group th
   expect(await tell("wrapped", "lostBeforeCallback")).toEqual({ outcome: "interrupted", heard: [1], kept: [1] });
 });
 
+test("a leader that is cut off reports no lost write through a byte stream that it has passed to a callback", async () => {
+  const { heard, kept } = (await tell("wrapped", "lostDuringStream")) as { heard: number[]; kept: number[] };
+  expect(heard[0]).toBe(1);
+  expect(kept).toEqual(expect.arrayContaining(heard));
+});
+
 test("a call whose leader stops during a callback keeps what it has reported, and does not run again", async () => {
   expect(await tell("wrapped", "lostDuringCallback")).toEqual({ outcome: "interrupted", heard: [1], kept: [1] });
 });

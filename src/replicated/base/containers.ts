@@ -46,9 +46,10 @@ function fieldsOf(container: object): string[] {
 }
 
 function copyOfError(error: Error): Error {
-  const { name, message } = error;
-  // A class can compute both from private fields, which the copy does not have.
-  const inherited = Object.getOwnPropertyDescriptors({ name, message });
+  const { name, message, toJSON } = error as Error & { readonly toJSON?: unknown };
+  // A class can compute these from private fields, which the copy does not have.
+  const json = typeof toJSON === "function" && { toJSON: (key: string): unknown => toJSON.call(error, key) };
+  const inherited = Object.getOwnPropertyDescriptors({ name, message, ...json });
   const prototype = Object.create(Object.getPrototypeOf(error) as object, inherited) as object;
   const copy =
     error instanceof DOMException

@@ -13,9 +13,11 @@ export const transformed = new WeakSet<object>();
 /**
  * Returns a stream whose chunks and end each wait for the writes before them. A body from the runtime stays as it is: the class
  * does not feed it, and R2 needs the length that only the original knows.
+ *
+ * @param isLent whether it goes to a caller's callback. That needs no length, so a class's own byte stream is gated too
  */
-export function gatedUpload(gates: Gates, stream: ReadableStream): ReadableStream {
-  if (stream.locked || (isOfBytes(stream) && !transformed.has(stream))) return stream;
+export function gatedUpload(gates: Gates, stream: ReadableStream, isLent = false): ReadableStream {
+  if (stream.locked || (!isLent && isOfBytes(stream) && !transformed.has(stream))) return stream;
   const [instance, inContext, reader] = [presentInstance(), keepContext(), stream.getReader()];
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
     const next = await reader.read();
@@ -32,14 +34,14 @@ export function gatedUpload(gates: Gates, stream: ReadableStream): ReadableStrea
   );
 }
 
-export function gatedRequest(gates: Gates, request: Request): Request {
-  const body = request.body && gatedUpload(gates, request.body);
+export function gatedRequest(gates: Gates, request: Request, isLent = false): Request {
+  const body = request.body && gatedUpload(gates, request.body, isLent);
   return body === request.body ? request : new Request(request, { method: request.method, body });
 }
 
-export function withGatedBody(gates: Gates, message: Request | Response): Request | Response {
-  if (message instanceof Request) return gatedRequest(gates, message);
-  const body = message.body && gatedUpload(gates, message.body);
+export function withGatedBody(gates: Gates, message: Request | Response, isLent: boolean): Request | Response {
+  if (message instanceof Request) return gatedRequest(gates, message, isLent);
+  const body = message.body && gatedUpload(gates, message.body, isLent);
   return body === message.body ? message : new Response(body, message);
 }
 

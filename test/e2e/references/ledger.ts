@@ -66,6 +66,20 @@ export class Ledger extends DurableObject<Loose> {
     return results;
   }
 
+  /** Sends each entry as one byte, and waits until the caller has had time to cut the leader off. */
+  async reportAsBytes(entries: number[], callback: Callback): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<ReadableByteStreamController>();
+    const received = callback(new ReadableStream({ type: "bytes", start: resolve }));
+    const controller = await promise;
+    for (const entry of entries) {
+      this.add(entry);
+      controller.enqueue(Uint8Array.of(entry));
+      await scheduler.wait(500);
+    }
+    controller.close();
+    await received;
+  }
+
   announce(count: number, callback: Callback): void {
     for (let at = 0; at < count; at += 1) void callback(this.add(at));
   }

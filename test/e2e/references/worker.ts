@@ -161,6 +161,19 @@ const stories: Record<string, (scene: Scene) => Promise<unknown>> = {
     );
     return { outcome, heard, kept: await stub.entries() };
   },
+  async lostDuringStream(scene) {
+    const [{ stub }, faults, heard] = [scene, await faultsOf(scene), [] as unknown[]];
+    const outcome = await outcomeOf(
+      stub.reportAsBytes([1, 2], async (stream: ReadableStream<Uint8Array>) => {
+        for await (const chunk of stream) {
+          if (heard.push(...chunk) > 1) continue;
+          faults.cut();
+          void scheduler.wait(1200).then(() => faults.stop());
+        }
+      }),
+    );
+    return { outcome, heard, kept: await stub.entries() };
+  },
   async lostDuringCallback(scene) {
     const [{ stub }, faults, heard] = [scene, await faultsOf(scene), [] as unknown[]];
     const outcome = await outcomeOf(

@@ -26,10 +26,13 @@ test("a reference that occurs twice is replaced once, also in a value that conta
   expect(sent.get("self")).toBe(sent);
 });
 
-test("the copy of an error keeps its class, its stack, and a name that it computes from a private field", () => {
+test("the copy of an error keeps its class, its stack, and the name and JSON that it computes from a private field", () => {
   class Named extends TypeError {
     readonly #name = "Private";
     override get name(): string {
+      return this.#name;
+    }
+    toJSON(): string {
       return this.#name;
     }
   }
@@ -37,4 +40,5 @@ test("the copy of an error keeps its class, its stack, and a name that it comput
   const [copy] = asOfNow([error]) as [Error];
   expect(copy).toBeInstanceOf(Named);
   expect([copy.name, copy.message, copy.stack]).toEqual(["Private", "failed", error.stack]);
+  expect(JSON.stringify(copy)).toBe('"Private"');
 });
