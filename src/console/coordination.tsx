@@ -161,7 +161,7 @@ function Client({ session, waiter }: { readonly session: Session; readonly waite
 async function readQueues(session: Session, kind: "locks" | "elections"): Promise<readonly Queue[]> {
   const { prefixes } = session.rights;
   const names = prefixes.length === 0 ? [""] : prefixes.map((prefix) => encodeName(prefix));
-  const pages = await Promise.all(names.map((name) => listFolder(session, `${kind}/${name}`, null, 0)));
+  const pages = await Promise.all(names.map((name) => listFolder(session, { prefix: `${kind}/${name}` })));
   const folders = new Set(pages.flatMap((page) => page.folders));
   return await Promise.all(
     Array.from(folders)
@@ -178,7 +178,7 @@ async function readQueue(session: Session, kind: string, folder: string): Promis
   const [{ items, count }, page] = await Promise.all([
     readOldest(session, folder, shownWaiters),
     // These have the times.
-    listFolder(session, folder, null, 0),
+    listFolder(session, { prefix: folder }),
   ]);
   const times = new Map(page.items.map((item) => [item.name, item.updatedAt]));
   const waiters = items.map(({ name, value, createRevision }) => {

@@ -2,8 +2,10 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type GroupPage, type GroupSummary, RaftError } from "../client/index.ts";
+import { type GroupPage, type GroupState, type GroupSummary, RaftError } from "../client/index.ts";
 import { formatBytes, plural } from "../support/format.ts";
+import { tones } from "./cluster/status.ts";
+import { useGroupStates } from "./group-health.ts";
 import { GroupLimits } from "./group-limits.tsx";
 import { matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
@@ -29,6 +31,8 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
     page.value?.groups.find(({ group }) => group === found.group) ?? found;
   const matches = all.value?.filter(({ group }) => matchesFilter(filter, group));
   const groups = isFiltered ? matches?.slice(0, pageGroups).map(withState) : page.value?.groups;
+  const states = useGroupStates(session, page.value?.groups.map(({ group }) => group) ?? []);
+  const unavailable = [...states].flatMap(([group, state]) => (state?.health?.available === false ? [group] : []));
   const reload = (): void => {
     page.reload();
     all.reload();
@@ -41,6 +45,14 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
           New group
         </Button>
       </div>
+      <div aria-live="polite">
+        {unavailable.toSorted().map((group) => (
+          <p key={group} class="notice bad">
+            <b>{group} is unavailable.</b> {states.get(group)?.health?.summary}{" "}
+            <a href={linkToGroup("cluster", group)}>See what to do</a>
+          </p>
+        ))}
+      </div>
       <p class="muted">
         Each group has its own nodes, keys and leader. An unused group becomes idle, and costs only storage.
       </p>
@@ -50,14 +62,15 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
       {isFiltered && groups?.length === 0 && <p class="empty">No group matches.</p>}
       {groups !== undefined && groups.length > 0 && (
         <Table
-          columns={["Group", "State", "Leader", "Size"]}
+          columns={["Group", "Health", "State", "Leader", "Size"]}
           numbers={["Size"]}
           rows={groups.map(({ group, state = "–", leader, bytes }) => ({
             key: group,
             cells: [
-              <a href={linkTo("overview", { group: group === defaultGroup ? "" : group })}>{group}</a>,
-              state,
-              leader ?? "–",
+              <a href={linkToGroup("overview", group)}>{group}</a>,
+              healthOf(states.get(group)),
+              unavailable.includes(group) ? "unavailable" : state,
+              unavailable.includes(group) ? "–" : (leader ?? "–"),
               bytes === undefined || bytes === null ? "–" : formatBytes(bytes),
             ],
             actions: (
@@ -96,6 +109,22 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
         <DeleteGroup session={session} group={dialog.deletes} done={reload} close={() => setDialog(null)} />
       )}
     </section>
+  );
+}
+
+function linkToGroup(view: string, group: string): string {
+  return linkTo(view, { group: group === defaultGroup ? "" : group });
+}
+
+/** Names the most urgent finding, such as "no majority". */
+function healthOf(state: GroupState | null | undefined): VNode | string {
+  if (state === null) return "unknown";
+  if (state?.health === undefined) return "–";
+  const { level, summary, findings } = state.health;
+  return (
+    <span class={`health-${tones[level]}`} title={summary}>
+      {findings[0]?.code.replaceAll("_", " ") ?? "healthy"}
+    </span>
   );
 }
 

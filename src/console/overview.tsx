@@ -41,16 +41,16 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
   return (
     <>
       <h1>Overview</h1>
+      <div aria-live="polite">
+        <Problem error={status.error} retry={status.reload} />
+        {state && <Findings findings={state.health?.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
+      </div>
       <Group session={session} status={status} hasTour={isLive && mayOpen(session.rights, "live")} />
       <div class="tiles">
         <Health session={session} status={status} />
         <KeyCount session={session} />
         {isAdmin(session.rights) && <LastBackup session={session} />}
       </div>
-      <section aria-live="polite">
-        <Problem error={status.error} retry={status.reload} />
-        {state && <Findings findings={state.health?.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
-      </section>
       <Connect session={session} />
       {state?.cost && <CostTable cost={state.cost} nodes={state.nodes.length} isLive={isLive} />}
       {state !== undefined && replaced !== null && (
@@ -102,7 +102,8 @@ function Group({ session, status: { value: state, error }, hasTour }: GroupOptio
   );
 }
 
-function leadershipOf({ leader, quiescent }: GroupState): string {
+function leadershipOf({ leader, quiescent, health }: GroupState): string {
+  if (leader !== null && health?.available === false) return "This group is unavailable";
   if (leader !== null) return `${leader} leads this group`;
   return quiescent ? "This group is idle" : "This group has no leader";
 }

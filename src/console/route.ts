@@ -1,6 +1,6 @@
 /** The route of the console: a view and its parameters, in the fragment of the URL. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
 export interface Route {
   readonly view: string;
@@ -26,7 +26,8 @@ export function go(address: string): void {
 
 export function useRoute(): Route {
   const [route, setRoute] = useState(() => routeOf(location.hash));
-  useEffect(() => {
+  // An ordinary effect runs a frame after the first render, and would miss a change of the address in between.
+  useLayoutEffect(() => {
     const follow = (): void => setRoute(routeOf(location.hash));
     addEventListener("hashchange", follow);
     return () => removeEventListener("hashchange", follow);

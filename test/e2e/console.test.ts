@@ -168,6 +168,36 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("lists a long folder from its end, and shows new keys without losing a page or a selection", async () => {
+    const raft = connect({ url: cluster.url.origin });
+    for (let first = 1000; first < 1600; first += 100) {
+      const keys = Array.from({ length: 100 }, (_, at) => `orders/${first + at}`);
+      await raft.txn({ success: keys.map((key) => ({ put: { key, value: "open" } })) });
+    }
+    const page = await open("#/data?prefix=orders/");
+    const names = (): Promise<string[]> => page.locator(".keys .name").allTextContents();
+    await page.getByRole("link", { name: "List from the end" }).click();
+    await expect.poll(async () => (await names())[0], patience).toBe("1599");
+    await page.getByRole("checkbox", { name: "Select orders/1598" }).check();
+    await page.getByRole("button", { name: "Show more" }).click();
+    await expect.poll(async () => (await names()).at(-1), patience).toBe("1200");
+    await raft.put("orders/1600", "new");
+    await expect.poll(names, patience).toEqual(Array.from({ length: 400 }, (_, at) => String(1600 - at)));
+    expect(await page.getByRole("checkbox", { name: "Select orders/1598" }).isChecked()).toBe(true);
+    await page.getByText("601 keys in all").scrollIntoViewIfNeeded();
+    await raft.put("orders/1600", "paid");
+    await expect.poll(() => page.locator(".preview").first().textContent(), patience).toBe("paid");
+    await page.close();
+  });
+
+  test("shows the first key of a folder that was opened while it was empty", async () => {
+    const page = await open("#/data?prefix=empty/");
+    await page.getByText("No key begins with this.").waitFor();
+    await put("empty/first", "1");
+    await expect.poll(() => page.locator(".keys .name").allTextContents(), patience).toEqual(["first"]);
+    await page.close();
+  });
+
   test("renames a folder with more keys than fit into one step", async () => {
     const keys = Array.from({ length: 260 }, (_, at) => `old/${at}`);
     // On a slow machine, a node refuses some of so many requests at once.
@@ -457,6 +487,33 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("marks a group without a majority, explains it on a phone's first screen, and calls its nodes down in each view", async () => {
+    await fetch(new URL("/v1/groups/broken/kv/key", cluster.url), { method: "PUT", body: "1" });
+    for (const node of ["n2", "n3"]) {
+      const body = JSON.stringify({ fault: "stopped" });
+      await fetch(new URL(`/_durable-raft/nodes/broken/${node}`, cluster.url), { method: "POST", body });
+    }
+    const page = await open("#/groups", { viewport: { width: 390, height: 844 } });
+    const cellsOf = (name: string): Promise<string[]> =>
+      page
+        .getByRole("row")
+        .filter({ has: page.getByRole("link", { name, exact: true }) })
+        .getByRole("cell")
+        .allTextContents();
+    await expect
+      .poll(async () => (await cellsOf("broken")).slice(0, 2), patience)
+      .toEqual(["no majority", "unavailable"]);
+    await expect.poll(async () => (await cellsOf("default"))[0], patience).toBe("healthy");
+    for (const view of ["groups", "overview", "cluster", "live"]) {
+      await page.evaluate(`location.hash = "#/${view}?group=broken"`);
+      if (view === "cluster") await page.getByRole("row", { name: /^n2.*down/ }).waitFor();
+      else if (view !== "groups") await page.getByRole("img", { name: /n2 down, n3 down/ }).waitFor();
+      const box = await page.locator("p", { hasText: "so there is no majority" }).boundingBox();
+      expect((box?.y ?? Infinity) + (box?.height ?? 0)).toBeLessThan(844);
+    }
+    await page.close();
+  });
+
   test("keeps the buttons of a node on one line, and shows no round trip until it is known", async () => {
     const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as { nodes: object[] };
     const nodes = state.nodes.map((node) => ({ ...node, version: "0.1.0+667384c9", round_trip_ms: 0 }));
@@ -563,7 +620,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const leader = await leaderOn(page);
     const follower = cluster.members.find(({ id }) => id !== leader)?.id ?? "";
     await page.getByRole("button", { name: `Stop ${follower}` }).click();
-    await page.getByText(`${follower} is stopped. It did not lead`).waitFor();
+    await page.getByText(`${follower} is down. It did not lead`).waitFor();
     await page.getByRole("button", { name: `Start ${follower}` }).click();
     await expect.poll(() => page.getByText(/^Now stop n\d/).count(), patience).toBe(1);
     await page.close();
@@ -575,7 +632,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const digit = cluster.members.findIndex(({ id }) => id === leader) + 1;
     await page.keyboard.press(String(digit));
     await page.getByRole("heading", { name: new RegExp(`^(?!${leader})n\\d leads`) }).waitFor();
-    await page.getByRole("img", { name: new RegExp(`${leader} stopped`) }).waitFor();
+    await page.getByRole("img", { name: new RegExp(`${leader} down`) }).waitFor();
     await page.keyboard.press(String(digit));
     await expect
       .poll(() => page.getByRole("img", { name: new RegExp(`${leader} follower`) }).count(), patience)

@@ -8,6 +8,9 @@ export const scarceShare = 0.8;
 /** The classes of the style sheet. */
 export const tones: Readonly<Record<HealthLevel, string>> = { ok: "good", warning: "notice", critical: "bad" };
 
+/** What each view calls a node that does not respond, for whatever reason. The finding is `node_down`. */
+export const down = "down";
+
 /** The number of voters that can fail while the group stays available. */
 export function toleranceOf(voters: number): number {
   return Math.max(0, Math.ceil(voters / 2) - 1);

@@ -15,7 +15,7 @@ import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { scarceShare } from "./status.ts";
+import { down, scarceShare } from "./status.ts";
 
 const intervalMs = 2000;
 const shownRates = 150;
@@ -151,7 +151,7 @@ function cellsOf(node: NodeState, state: GroupState | ObjectState): ComponentChi
   return [
     id,
     <span class={`badge ${isLeader ? "leader" : ""}`}>
-      {reachable ? (node.standing === "fenced" ? "storage lost" : role) : "no response"}
+      {reachable ? (node.standing === "fenced" ? "storage lost" : role) : down}
     </span>,
     <span class="whole">{region ?? "–"}</span>,
     <span class="whole">{node.version ?? "–"}</span>,

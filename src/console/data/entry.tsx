@@ -9,7 +9,7 @@ import { mayWrite } from "../rights.ts";
 import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
 import { Editor, hasDraft } from "./editor.tsx";
-import { useFollow } from "./follow.ts";
+import { Follow } from "./follow.tsx";
 import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
@@ -35,7 +35,6 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
   const entry = useLoaded(() => readItem(session, name, revision), "item");
   const { value: item, error, reload } = entry;
   const isCurrent = revision === 0 && session.reads.consistency !== "stale";
-  const follow = useFollow(session, name, isCurrent, reload);
   const isEditable = revision === 0 && mayWrite(session.rights);
   const isMissing = error instanceof RaftError && error.code === "key_not_found";
   const actions = useRef<HTMLDivElement>(null);
@@ -110,19 +109,7 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
           </Button>
         </div>
       )}
-      {isCurrent && !follow.isOn && (
-        <p class="muted">
-          This page does not follow the key any more.{" "}
-          <Button
-            onClick={() => {
-              follow.resume();
-              reload();
-            }}
-          >
-            Follow it
-          </Button>
-        </p>
-      )}
+      {isCurrent && <Follow session={session} kind="key" name={name} changed={reload} />}
       {item !== undefined && (mode === "copy" || mode === "rename") && (
         <CopyDialog
           what="this key"

@@ -1,7 +1,7 @@
 /** Shows the keys of a folder in pages, with actions for all of them. */
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
@@ -9,18 +9,26 @@ import { coversKeys, describeRights, mayWrite } from "../rights.ts";
 import { go } from "../route.ts";
 import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
+import { Follow } from "./follow.tsx";
 import { shownName } from "./names.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { reservedPrefix } from "./reserved.ts";
 import { KeyList } from "./selection.tsx";
-import { copyFolder, countFolder, deleteFolder, listFolder, type Page } from "./store.ts";
+import { copyFolder, countFolder, deleteFolder, listFolder, listMore, type Page } from "./store.ts";
 
-export type Link = (to: { prefix?: string; key?: string; revision?: number; contains?: string }) => string;
+export type Link = (to: {
+  prefix?: string;
+  key?: string;
+  revision?: number;
+  contains?: string;
+  reverse?: boolean;
+}) => string;
 
 interface FolderOptions {
   readonly session: Session;
   readonly prefix: string;
   readonly revision: number;
+  readonly reverse: boolean;
   readonly selected: string | null;
   readonly link: Link;
   readonly changed: () => void;
@@ -48,39 +56,69 @@ export function Folder(options: FolderOptions): VNode | null {
   );
 }
 
-function Keys({ session, prefix, revision, selected, link, changed, deleted, returned }: FolderOptions): VNode | null {
-  const [more, setMore] = useState<readonly Page[]>([]);
-  const [dialog, setDialog] = useState<"copy" | "rename" | "delete" | "back" | null>(null);
+/** Loads a folder, and loads as many pages again when it changes. */
+function Keys(options: FolderOptions): VNode | null {
+  const { session, prefix, revision, reverse } = options;
+  const pages = useRef(1);
+  const [longer, setLonger] = useState<{ readonly of: Page; readonly page: Page }>();
   const [problem, setProblem] = useState<unknown>();
-  const first = useLoaded(() => listFolder(session, prefix, null, revision), "first");
-  if (first.value === undefined) {
-    return first.error === undefined ? <Waiting rows={8} /> : <Problem error={first.error} retry={first.reload} />;
-  }
-  const pages = [first.value, ...more];
-  const cursor = pages.at(-1)?.cursor ?? null;
-  const folders = pages.flatMap((page) => page.folders);
-  const items = pages.flatMap((page) => page.items);
+  const listing = { prefix, revision, reverse };
+  const { value, error, isLoading, reload } = useLoaded(() => listFolder(session, listing, pages.current), "");
+  // A reload would discard the one under way, so a busy folder would never be shown again.
+  const [isOutdated, setOutdated] = useState(false);
+  const [dialog, setDialog] = useState<FolderDialog>(null);
+  useEffect(() => {
+    if (!isOutdated || isLoading || dialog !== null) return;
+    setOutdated(false);
+    reload();
+  }, [isOutdated, isLoading, dialog]);
+  if (value === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} retry={reload} />;
+  const page = longer?.of === value ? longer.page : value;
   const showMore = async (): Promise<void> => {
-    try {
-      // All pages show the state of the first one.
-      const next = await listFolder(session, prefix, cursor, revision || (first.value?.revision ?? 0));
-      setMore([...more, next]);
-      setProblem(undefined);
-    } catch (error) {
-      setProblem(error);
-    }
+    pages.current += 1;
+    setProblem(undefined);
+    await listMore(session, listing, page).then((next) => setLonger({ of: value, page: next }), setProblem);
   };
+  return (
+    <>
+      {revision === 0 && session.reads.consistency !== "stale" && (
+        <Follow session={session} kind="folder" name={prefix} seen={value.revision} changed={() => setOutdated(true)} />
+      )}
+      <Contents {...options} page={page} dialog={dialog} setDialog={setDialog} />
+      <Problem error={problem ?? error} />
+      {page.cursor !== null && <Button onClick={showMore}>Show more</Button>}
+    </>
+  );
+}
+
+type FolderDialog = "copy" | "rename" | "delete" | "back" | null;
+
+interface ContentsOptions extends FolderOptions {
+  readonly page: Page;
+  readonly dialog: FolderDialog;
+  readonly setDialog: (dialog: FolderDialog) => void;
+}
+
+function Contents(options: ContentsOptions): VNode {
+  const { session, prefix, revision, reverse, selected, link, changed, deleted, returned, dialog, setDialog } = options;
+  const { folders, items, cursor } = options.page;
   if (folders.length + items.length === 0) {
     return <p class="empty">{prefix === "" ? "There are no keys yet." : "No key begins with this."}</p>;
   }
   return (
     <>
       <div class="heading count">
-        {cursor === null && folders.length === 0 ? (
-          <span class="muted">{plural(items.length, "key")}</span>
-        ) : (
-          <Count session={session} prefix={prefix} revision={revision} />
-        )}
+        <span class="muted">
+          {cursor === null && folders.length === 0 ? (
+            plural(items.length, "key")
+          ) : (
+            <Count session={session} prefix={prefix} revision={revision} page={options.page} />
+          )}
+          {" · "}
+          <a href={link({ reverse: !reverse, ...(selected !== null && { key: selected }) })}>
+            {reverse ? "List from the start" : "List from the end"}
+          </a>
+        </span>
         {prefix !== "" && mayWrite(session.rights) && (
           <div class="actions">
             {revision > 0 ? (
@@ -116,8 +154,6 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
           </li>
         ))}
       </KeyList>
-      <Problem error={problem} />
-      {cursor !== null && <Button onClick={showMore}>Show more</Button>}
       {dialog === "back" && (
         <PutBackDialog session={session} folder={{ prefix, revision }} close={() => setDialog(null)} done={returned} />
       )}
@@ -155,11 +191,27 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
   );
 }
 
+/** A count reads each key, so a larger folder is not counted again at each change. */
+const maxRecounted = 2000;
+
 /** Counts the keys of the subfolders too. That needs a leader. */
-function Count({ session, prefix, revision }: Pick<FolderOptions, "session" | "prefix" | "revision">): VNode {
+function Count({
+  session,
+  prefix,
+  revision,
+  page,
+}: Pick<ContentsOptions, "session" | "prefix" | "revision" | "page">): VNode {
   const isStale = session.reads.consistency === "stale";
-  const { value } = useLoaded(async () => (isStale ? undefined : await countFolder(session, prefix, revision)), prefix);
-  return <span class="muted">{value !== undefined && `${plural(value, "key")} in all`}</span>;
+  const count = async (): Promise<number | undefined> =>
+    isStale ? undefined : await countFolder(session, prefix, revision);
+  const { value, reload } = useLoaded(count, prefix);
+  const first = useRef(page.revision);
+  const isOutdated = page.revision !== first.current;
+  const isCheap = (value ?? Infinity) <= maxRecounted;
+  useEffect(() => (isOutdated && isCheap ? reload() : undefined), [page.revision, isCheap]);
+  return (
+    <span>{value !== undefined && `${isOutdated && !isCheap ? "about " : ""}${plural(value, "key")} in all`}</span>
+  );
 }
 
 interface DeleteOptions {

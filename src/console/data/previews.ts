@@ -20,7 +20,8 @@ export function usePreviews(
   revision: number,
 ): ReadonlyMap<string, string> {
   const [previews, setPreviews] = useState<ReadonlyMap<string, string>>(new Map());
-  const requested = useRef(new Set<Item>()).current;
+  /** The revision of each name whose value was read. */
+  const requested = useRef(new Map<string, number>()).current;
   useEffect(() => {
     const rows = [...(list.current?.children ?? [])].slice(-items.length);
     const itemsByRow = new Map(rows.map((row, at) => [row, items[at]]));
@@ -28,11 +29,11 @@ export function usePreviews(
     let isLoading = false;
     // One read at a time, so that fast scrolling skips the rows that have left the screen again.
     const load = async (): Promise<void> => {
-      const missing = [...inSight].filter((item) => !requested.has(item));
+      const missing = [...inSight].filter((item) => requested.get(item.name) !== item.modRevision);
       if (isLoading || missing.length === 0) return;
       isLoading = true;
       const { chosen, read } = readBeginnings(session, missing, revision);
-      for (const item of chosen) requested.add(item);
+      for (const item of chosen) requested.set(item.name, item.modRevision);
       const found = await read.catch(() => []);
       const added = found.map((item) => [item.name, previewOf(item, reservedKeyOf(item.name)?.summarize)] as const);
       setPreviews((before) => new Map([...before, ...added]));
@@ -54,6 +55,6 @@ export function usePreviews(
       observer.disconnect();
       inSight.clear();
     };
-  }, [items.length]);
+  }, [items]);
   return previews;
 }

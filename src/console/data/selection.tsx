@@ -32,8 +32,10 @@ export function KeyList(options: Options): VNode {
   const previews = usePreviews(session, list, items, revision);
   const [chosen, setChosen] = useState<readonly Item[]>([]);
   const [isAsking, setAsking] = useState(false);
+  // A selection keeps the version that the user has seen, also when the list is loaded again.
+  const isChosen = (item: Item): boolean => chosen.some(({ name }) => name === item.name);
   const toggle = (item: Item): void =>
-    setChosen(chosen.includes(item) ? chosen.filter((other) => other !== item) : [...chosen, item]);
+    setChosen(isChosen(item) ? chosen.filter(({ name }) => name !== item.name) : [...chosen, item]);
   return (
     <>
       <ul ref={list} class={isEditable && items.length > 0 ? "keys selectable" : "keys"}>
@@ -44,8 +46,8 @@ export function KeyList(options: Options): VNode {
               <input
                 type="checkbox"
                 aria-label={`Select ${shownName(item.name)}`}
-                checked={chosen.includes(item)}
-                disabled={chosen.length >= maxSelected && !chosen.includes(item)}
+                checked={isChosen(item)}
+                disabled={chosen.length >= maxSelected && !isChosen(item)}
                 onChange={() => toggle(item)}
               />
             )}

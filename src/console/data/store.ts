@@ -30,12 +30,38 @@ export interface Page {
 const encoder = new TextEncoder();
 const pageItems = 200;
 
-/** @param revision 0 for the present one */
-export async function listFolder(
+export interface Listing {
+  readonly prefix: string;
+  /** 0 or missing for the present one. */
+  readonly revision?: number;
+  /** Begins with the last key. */
+  readonly reverse?: boolean;
+}
+
+/** Reads the first pages of a folder, all at one revision. */
+export async function listFolder(session: Session, listing: Listing, pages = 1): Promise<Page> {
+  let listed = await listPage(session, listing, null);
+  for (let page = 1; page < pages && listed.cursor !== null; page += 1) {
+    listed = await listMore(session, listing, listed);
+  }
+  return listed;
+}
+
+/** Adds the next page, at the revision of those before it. */
+export async function listMore(session: Session, listing: Listing, before: Page): Promise<Page> {
+  const { revision = 0 } = listing;
+  const next = await listPage(session, { ...listing, revision: revision || before.revision }, before.cursor);
+  const [folders, items] = [
+    [...before.folders, ...next.folders],
+    [...before.items, ...next.items],
+  ];
+  return { folders, items, cursor: next.cursor, revision: before.revision };
+}
+
+async function listPage(
   session: Session,
-  prefix: string,
+  { prefix, revision = 0, reverse = false }: Listing,
   cursor: string | null,
-  revision: number,
 ): Promise<Page> {
   const page = await session.client.list({
     prefix: bytesOfName(prefix),
@@ -44,6 +70,7 @@ export async function listFolder(
     keysOnly: true,
     limit: pageItems,
     cursor,
+    reverse,
     ...session.reads,
     ...(revision !== 0 && { revision }),
   });

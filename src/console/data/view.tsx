@@ -23,6 +23,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
   const revision = Number(parameters.get("revision") ?? 0) || 0;
   const group = parameters.get("group") ?? undefined;
   const contains = parameters.get("contains") ?? "";
+  const reverse = parameters.has("reverse");
   const hasOutage = useOutage(own, parameters.toString());
   const session = useMemo(() => (hasOutage ? own.stale() : own), [own, hasOutage]);
   const [isAdding, setAdding] = useState(false);
@@ -39,9 +40,15 @@ export function DataView({ session: own, route }: { readonly session: Session; r
   const link: Link = (to) => {
     const at = to.revision ?? revision;
     const folder = to.prefix === undefined ? { prefix, contains } : { prefix: to.prefix, contains: to.contains };
-    return linkTo("data", { group, ...folder, key: to.key, revision: at === 0 ? "" : String(at) });
+    return linkTo("data", {
+      group,
+      ...folder,
+      key: to.key,
+      revision: at === 0 ? "" : String(at),
+      reverse: (to.reverse ?? reverse) ? "1" : "",
+    });
   };
-  const listing = `${session.group} ${prefix} ${contains} ${revision} ${turn} ${hasOutage}`;
+  const listing = `${session.group} ${prefix} ${contains} ${revision} ${reverse} ${turn} ${hasOutage}`;
   useKeyFocus(name, (key) => link({ key }));
   return (
     <>
@@ -95,6 +102,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
               session={session}
               prefix={prefix}
               revision={revision}
+              reverse={reverse}
               selected={name}
               link={link}
               changed={changed}

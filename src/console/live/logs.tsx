@@ -3,11 +3,10 @@
 import type { VNode } from "preact";
 import type { GroupState } from "../../client/index.ts";
 import { type LogRow, Logs } from "../shared/logs.tsx";
-import { roleOf } from "./scene.tsx";
+import { wordOf } from "./scene.tsx";
 import type { StageState } from "./stage.ts";
 
 const columns = 12;
-const faultWords = { stopped: "stopped", cut: "cut off", slow: "slow" };
 
 export function LiveLogs({ state, stage }: { readonly state: GroupState; readonly stage: StageState }): VNode {
   const rows = state.nodes.flatMap((node): LogRow[] => {
@@ -18,7 +17,7 @@ export function LiveLogs({ state, stage }: { readonly state: GroupState; readonl
       {
         ...indexes,
         id: node.id,
-        state: fault === undefined ? roleOf(node, state) : faultWords[fault],
+        state: wordOf(node, state, fault),
         isDown: fault === "stopped" || fault === "cut" || !node.reachable,
         cellAt: (index) => {
           const term = terms[terms.length - 1 - (log.lastIndex - index)];

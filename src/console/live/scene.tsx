@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { GroupState, NodeState } from "../../client/index.ts";
+import { down } from "../cluster/status.ts";
 import type { Fault, SeenMessage } from "./stage.ts";
 
 const middle = { x: 320, y: 215 };
@@ -127,7 +128,7 @@ interface MarkOptions {
 function NodeMark({ node, state, fault, point: { x, y } }: MarkOptions): VNode | null {
   const { id, role, term } = node;
   const isLeader = state.leader === id && node.reachable && role === "leader";
-  const word = fault === "stopped" ? "stopped" : roleOf(node, state);
+  const word = fault === "stopped" ? down : roleOf(node, state);
   const kind = `${isLeader ? "leader" : ""} ${role === "candidate" || role === "preCandidate" ? "candidate" : ""}`;
   return (
     <g class={`node ${kind} ${fault ?? (node.reachable ? "" : "stopped")}`} transform={`translate(${x} ${y})`}>
@@ -144,15 +145,22 @@ function NodeMark({ node, state, fault, point: { x, y } }: MarkOptions): VNode |
 }
 
 /** What a node does, in a word. */
-export function roleOf({ id, reachable, role, member }: NodeState, { leader, quiescent }: GroupState): string {
-  if (!reachable || role === undefined) return "silent";
+function roleOf({ id, reachable, role, member }: NodeState, { leader, quiescent }: GroupState): string {
+  if (!reachable || role === undefined) return down;
   if (member === "learner") return "learner";
   if (quiescent && id !== leader) return "idle";
   return role === "preCandidate" ? "asks" : role;
 }
 
+const faultWords = { stopped: down, cut: "cut off", slow: "slow" };
+
+/** The fault that the user has given a node, or else its role. */
+export function wordOf(node: NodeState, state: GroupState, fault: Fault | undefined): string {
+  return fault === undefined ? roleOf(node, state) : faultWords[fault];
+}
+
 function describe(state: GroupState, faults: Readonly<Record<string, Fault>>): string {
   const { nodes, leader } = state;
-  const all = nodes.map((node) => `${node.id} ${faults[node.id] ?? roleOf(node, state)}`).join(", ");
+  const all = nodes.map((node) => `${node.id} ${wordOf(node, state, faults[node.id])}`).join(", ");
   return `${leader === null ? "No leader" : `${leader} leads`}: ${all}`;
 }

@@ -48,17 +48,17 @@ export function Tour({ state, faults, gapMs, close }: TourOptions): VNode | null
     <p key="3">
       {!wasLeader ? (
         <>
-          {stopped} is stopped. It did not lead, so the others are a majority and the client did not have to wait. Start
+          {stopped} is down. It did not lead, so the others are a majority and the client did not have to wait. Start
           it, and stop {leader}: then the others have to agree on a new leader.
         </>
       ) : hasSuccessor ? (
         <>
-          {stopped} is gone. The others stopped hearing from it and elected {state.leader}. Each election begins a new
+          {stopped} is down. The others stopped hearing from it and elected {state.leader}. Each election begins a new
           term, now number {state.term}. The client had to wait for {formatDuration(Math.round(gapMs))}, and nothing
           that it had written is lost.
         </>
       ) : (
-        <>{stopped} is gone. The others no longer hear from it, and one of them asks for votes…</>
+        <>{stopped} is down. The others no longer hear from it, and one of them asks for votes…</>
       )}
     </p>,
     <p key="4">Start {stopped} again. Its log is behind, so it gets what it missed, and follows the new leader.</p>,
