@@ -72,6 +72,16 @@ export const abortsRequests = runtime.Cloudflare?.compatibilityFlags?.["enable_r
 /** False before the compatibility date 2026-02-24, and with `delete_all_preserves_alarm`. Without the list of flags, it is true. */
 export const deleteAllDeletesAlarm = runtime.Cloudflare?.compatibilityFlags?.["delete_all_deletes_alarm"] !== false;
 
+/**
+ * Whether the platform copies the name and the fields of an error. It does from the compatibility date 2026-04-21 on, and with
+ * `enhanced_error_serialization`. Without the list of flags, it is true.
+ */
+export const copiesErrorFields = runtime.Cloudflare?.compatibilityFlags?.["enhanced_error_serialization"] !== false;
+
+/** Whether `close` of a WebSocket refuses a reason above 123 bytes, which depends on the compatibility date. Without the list of flags, it is true. */
+export const limitsCloseReasons =
+  runtime.Cloudflare?.compatibilityFlags?.["websocket_close_reason_byte_limit"] !== false;
+
 /** An object, so that tests and simulators can replace its members. */
 export const callContext = {
   /**

@@ -1,33 +1,75 @@
-/** Knows the values that hold other values, so that the output gate sees all that the codec can carry. */
+/** Opens the values that hold other values, for the codec and the output gate, so that the gate sees all that the codec carries. */
 
-export type Container = "array" | "map" | "set" | "error" | "plain";
+export type Field = [name: string, item: unknown];
 
-/** Subclasses count as their kind. Functions and the instances of other classes are no containers. */
-export function containerOf(value: object): Container | undefined {
-  if (typeof value === "function") return undefined;
-  if (Array.isArray(value)) return "array";
-  if (value instanceof Map) return "map";
-  if (value instanceof Set) return "set";
-  if (value instanceof Error) return "error";
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null ? "plain" : undefined;
+export interface Contents {
+  readonly kind: "array" | "map" | "set" | "error" | "plain";
+  /** The keys and values of a map alternate. An array is its own list, and can have holes. */
+  readonly items: readonly unknown[];
+  /** Those of an error include the ones that are not enumerable, such as `cause`. */
+  readonly fields: () => Field[];
 }
 
-/** Replaces each item, key and field of a container in place, and keeps their order. */
-export function replaceItems(container: object, replace: (item: unknown) => unknown): void {
-  if (container instanceof Map) {
-    const entries = Array.from(container, ([key, item]) => [replace(key), replace(item)]);
-    container.clear();
-    for (const [key, item] of entries) container.set(key, item);
-  } else if (container instanceof Set) {
-    const items = Array.from(container, (item) => replace(item));
-    container.clear();
-    for (const item of items) container.add(item);
-  } else {
-    for (const name of fieldsOf(container)) {
-      const item: unknown = Reflect.get(container, name);
-      const next = replace(item);
-      if (next !== item) Reflect.set(container, name, next);
+/** They describe the call that has thrown an error, and would be wrong for another call that throws it again. */
+const callMarks = new Set(["remote", "retryable", "overloaded", "durableObjectId", "durableObjectReset"]);
+
+/** Subclasses count as their kind. Functions and the instances of other classes have no contents. */
+export function contentsOf(value: object): Contents | undefined {
+  if (typeof value === "function") return undefined;
+  if (Array.isArray(value)) return { kind: "array", items: value, fields: () => namedItems(value) };
+  if (value instanceof Map) return { kind: "map", items: [...value].flat(), fields: () => [] };
+  if (value instanceof Set) return { kind: "set", items: [...value], fields: () => [] };
+  if (value instanceof Error) return { kind: "error", items: [], fields: () => errorFields(value) };
+  const prototype: unknown = Object.getPrototypeOf(value);
+  const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null;
+  return isPlain ? { kind: "plain", items: [], fields: () => Object.entries(value) } : undefined;
+}
+
+export interface Replacer {
+  /** Replaces a function, an instance of a class, or a container that `isClosed`. */
+  readonly replace: (part: object) => unknown;
+  /** Returns the container whose contents are then replaced in place. Without it, that is the original. */
+  readonly open?: (container: object) => object;
+  readonly isClosed?: (container: object, depth: number) => boolean;
+}
+
+/** Replaces each part of a value once, wherever it is within containers, and keeps their order. */
+export function replaceParts(
+  value: unknown,
+  replacer: Replacer,
+  seen = new Map<unknown, unknown>(),
+  depth = 0,
+): unknown {
+  if (Object(value) !== value) return value;
+  if (seen.has(value)) return seen.get(value);
+  const part = value as object;
+  const found = replacer.isClosed?.(part, depth) === true ? undefined : contentsOf(part);
+  if (found === undefined) return seen.set(part, replacer.replace(part)).get(part);
+  const container = replacer.open?.(part) ?? part;
+  seen.set(part, container);
+  const { kind, items, fields } = container === part ? found : (contentsOf(container) as Contents);
+  const inner = (item: unknown): unknown => replaceParts(item, replacer, seen, depth + 1);
+  if (container instanceof Map || container instanceof Set) refill(container, items.map(inner));
+  // The entries of an array leave out its holes, of which it can have billions.
+  for (const [name, item] of kind === "array" ? Object.entries(items) : fields()) {
+    const next = inner(item);
+    if (next !== item) Reflect.set(container, name, next);
+  }
+  return container;
+}
+
+/** Yields each value within a value. It opens each container once. */
+export function* partsOf(value: unknown): Generator {
+  const objects = new Set<object>([[value]]);
+  for (const one of objects) {
+    const contents = contentsOf(one);
+    const isListed = contents !== undefined && contents.kind !== "array";
+    // A clone takes the fields of any instance of a class.
+    const parts = isListed ? [...contents.items, ...contents.fields().map(([, item]) => item)] : Object.values(one);
+    for (const part of parts as unknown[]) {
+      if (objects.has(part as object)) continue;
+      if (typeof part === "object" && part !== null && !ArrayBuffer.isView(part)) objects.add(part);
+      yield part;
     }
   }
 }
@@ -40,9 +82,25 @@ export function shallowCopy(container: object): object {
   return Array.isArray(container) ? Object.assign(Array<unknown>(container.length), container) : { ...container };
 }
 
-/** The `cause` and the `errors` of an error are not enumerable, and travel all the same. */
-function fieldsOf(container: object): string[] {
-  return container instanceof Error ? Object.getOwnPropertyNames(container) : Object.keys(container);
+export function isEnumerable(owner: object, name: string): boolean {
+  return Object.prototype.propertyIsEnumerable.call(owner, name);
+}
+
+function refill(collection: Map<unknown, unknown> | Set<unknown>, items: readonly unknown[]): void {
+  collection.clear();
+  if (collection instanceof Set) for (const item of items) collection.add(item);
+  else for (let at = 0; at < items.length; at += 2) collection.set(items[at], items[at + 1]);
+}
+
+/** A number such as a timestamp is a name too. Most arrays are passed by counting, because their keys would each take a string. */
+function namedItems(list: readonly unknown[]): Field[] {
+  if (!list.includes(undefined) && Object.values(list).length === list.length) return [];
+  return Object.entries(list).filter(([name]) => String(Number(name) >>> 0) !== name || Number(name) >= list.length);
+}
+
+function errorFields(error: Error): Field[] {
+  const names = Object.getOwnPropertyNames(error).filter((name) => !callMarks.has(name) || isEnumerable(error, name));
+  return names.map((name) => [name, Reflect.get(error, name)]);
 }
 
 function copyOfError(error: Error): Error {
@@ -55,8 +113,8 @@ function copyOfError(error: Error): Error {
     error instanceof DOMException
       ? new DOMException(message, name)
       : (Object.setPrototypeOf(new Error(message), prototype) as Error);
-  for (const field of fieldsOf(error)) {
-    const [value, enumerable] = [Reflect.get(error, field) as unknown, {}.propertyIsEnumerable.call(error, field)];
+  for (const [field, value] of errorFields(error)) {
+    const enumerable = isEnumerable(error, field);
     Object.defineProperty(copy, field, { value, enumerable, configurable: true, writable: true });
   }
   return copy;

@@ -1,6 +1,7 @@
 /** Shows a wrapped class one of its sockets, whose `send` and `close` pass the output gate. */
 
 import { utf8Bytes } from "../../bytes/records.ts";
+import { limitsCloseReasons } from "../../support/observed.ts";
 import { type Closing, isSendable, unlessClosed } from "../codec/lifeline.ts";
 
 type Outlets = Pick<WebSocket, "send" | "close" | "serializeAttachment">;
@@ -70,7 +71,7 @@ export class GatedSocket {
     if (code !== undefined && !isSendable(code) && !this.hasClosed.there) {
       throw new TypeError(`Invalid WebSocket close code: ${code}.`);
     }
-    if (utf8Bytes(reason ?? "") > maxReasonBytes) {
+    if (limitsCloseReasons && utf8Bytes(reason ?? "") > maxReasonBytes) {
       throw new SyntaxError(`A close reason can have at most ${maxReasonBytes} bytes.`);
     }
     this.hasClosed.here = true;

@@ -56,8 +56,8 @@ async function afterDisposal(stub: Loose): Promise<unknown> {
 }
 
 const paths = (Object.keys(places) as Place[]).map((place) => [place]);
-/** The platform refuses an object without a prototype, and the codec has no names of an array. */
-const carried = paths.filter(([place]) => place !== "fieldWithoutPrototype" && place !== "arrayName");
+/** The platform refuses an object without a prototype. */
+const carried = paths.filter(([place]) => place !== "fieldWithoutPrototype");
 
 const stories: Record<string, (scene: Scene) => Promise<unknown>> = {
   async callbacks({ stub }) {

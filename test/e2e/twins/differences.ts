@@ -48,10 +48,9 @@ export const refusals: Readonly<Record<string, Refusal>> = {
       "a getter of a returned target": async ({ get }) => await (await get().target()).count,
     },
   },
-  "a stream or a stub of the platform as argument or result": {
+  "a stub of the platform as argument or result": {
     remedy: "plain data",
     attempts: {
-      "a stream": ({ get }) => get().echo(new Blob([]).stream()),
       "a borrowed function as a result": ({ get }) => get().echo(String),
       "a borrowed stub as a result": ({ get }) => get().echo(get()),
       "a call's promise": ({ get }) => get().echo(get().count()),
@@ -76,6 +75,7 @@ export const refusals: Readonly<Record<string, Refusal>> = {
     remedy: "in parts",
     attempts: {
       "a long argument": ({ get }) => get().echo(new Blob([new Uint8Array(2 ** 20 + 1)])),
+      "a long stream": ({ get }) => get().echo(new Blob([new Uint8Array(2 ** 20 + 1)]).stream()),
       "a long request": ({ get }) => get().fetch("http://desk/", { method: "PUT", body: new Uint8Array(2 ** 20 + 1) }),
     },
   },
@@ -144,6 +144,9 @@ export const harmless: Readonly<Record<string, readonly string[]>> = {
   "invalid arguments for the storage": [],
   "`setAlarm()` without a handler, `deleteAll()` in a transaction": of("DurableObjectStorage", "setAlarm deleteAll"),
   'a returned `Response` with `encodeBody: "manual"`': [],
+  "a stub that another object or Worker has received": [],
+  "`stub.adder()(1)`, for a returned function": [],
+  "a typed array over a part of a buffer": [],
   "a thrown value that is not an object": [],
   "the text of an error": [],
   "`ANALYZE`, `PRAGMA optimize`": [],

@@ -7,6 +7,7 @@ import type { ClassDefinition } from "../../instance/class-code.ts";
 import { type Code, Thrown } from "../../base/replicated-class.ts";
 import { alarmMethod } from "../../effects/schedules.ts";
 import { fetchMethod, type PackedRequest, unpackRequest } from "../../codec/http.ts";
+import { asPassed, asThrown } from "../../codec/platform-errors.ts";
 import { WrappedCode } from "../wrapped-code.ts";
 import { type EndlessBodies, readResponse } from "./whole-response.ts";
 
@@ -31,7 +32,7 @@ export class PlainCode extends WrappedCode {
 
   override methodOf(name: string): Code | undefined {
     if (name === fetchMethod) return this.event((request) => this.fetch(request as PackedRequest));
-    if (name === alarmMethod) return this.event((retries, atMs) => this.alarm(retries, atMs));
+    if (name === alarmMethod) return this.event((retries, atMs) => this.alarm(retries, atMs), false);
     if (name === socketMethod) return this.hibernation.handler;
     if (name.startsWith("#")) return super.methodOf(name);
     if (!this.isReachable(name)) return undefined;
@@ -59,12 +60,12 @@ export class PlainCode extends WrappedCode {
     return readResponse(response, used, () => this.hibernation.ticket(), this.endless, clock?.timeMs ?? 0);
   }
 
-  private event(handler: (...args: readonly unknown[]) => unknown): Code {
+  private event(handler: (...args: readonly unknown[]) => unknown, hasCaller = true): Code {
     const run = async (...args: readonly unknown[]): Promise<unknown> => {
       try {
-        return await handler(...args);
+        return asPassed(await handler(...asPassed(args)));
       } catch (error) {
-        return new Thrown(error);
+        return new Thrown(hasCaller ? asThrown(error) : error);
       }
     };
     return { run, isAsync: true };

@@ -1,0 +1,66 @@
+/** Reduces the errors in the calls of a wrapped class to what the platform would carry under the flags of this Worker. */
+
+import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
+import { copiesErrorFields } from "../../support/observed.ts";
+import { isEnumerable, partsOf, replaceParts, shallowCopy } from "../base/containers.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import { aborts } from "./claim.ts";
+import { maxResultBytes } from "./outcome.ts";
+import { type Attachments, encodeUpTo, errors } from "./values.ts";
+
+/** The platform carries the first three beside the text of any error. The last is the library's. */
+const marks = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
+
+/** For arguments and results. It returns the value itself unless the platform would drop a part of an error within it. */
+export function asPassed<Value>(value: Value): Value {
+  if (copiesErrorFields || !hasError(value)) return value;
+  const open = (container: object): object =>
+    container instanceof Error ? cloneOf(container) : shallowCopy(container);
+  return replaceParts(value, { replace: (part) => part, open }) as Value;
+}
+
+/**
+ * For what a method or `fetch` has thrown. The platform sends a clone if it can, and otherwise only the text.
+ *
+ * @param attachments is given if the error can travel in a parcel
+ */
+export function asThrown(error: unknown, attachments?: Attachments): unknown {
+  // The library recognizes these two later.
+  if (!(error instanceof Error) || aborts.has(error) || isClosedObjectError(error)) return error;
+  if (!copiesErrorFields) return fromText(error);
+  try {
+    const clone = structuredClone(shallowCopy(error));
+    encodeUpTo(clone, "", maxResultBytes, () => new RangeError("The error is too large."), 0, undefined, attachments);
+    return clone;
+  } catch {
+    return fromText(error);
+  }
+}
+
+function hasError(value: unknown): boolean {
+  for (const part of partsOf(value)) if (part instanceof Error) return true;
+  return false;
+}
+
+/** The cause stays out of the clone, because it can hold what only a call can carry, such as a function. */
+function cloneOf(error: Error): Error {
+  const [bare, cause] = [shallowCopy(error) as Error, Object.getOwnPropertyDescriptor(error, "cause")];
+  delete bare.cause;
+  const clone = structuredClone(bare);
+  return cause === undefined || error instanceof DOMException ? clone : Object.assign(clone, { cause: error.cause });
+}
+
+/** An error with a standard name is of that class again. Any other name becomes a part of the message. */
+function fromText(error: Error): Error {
+  const { name, message } = error;
+  const known = errors.find((one) => one.name === name);
+  let plain: Error;
+  if (error instanceof DOMException) plain = new DOMException(message, name);
+  else if (name === "AggregateError") {
+    plain = Object.setPrototypeOf(new Error(message), AggregateError.prototype) as Error;
+  } else plain = known === undefined ? new Error(thrownText(error)) : new known(message);
+  for (const mark of marks) {
+    if (isEnumerable(error, mark) && Reflect.get(error, mark) === true) Reflect.set(plain, mark, true);
+  }
+  return plain;
+}
