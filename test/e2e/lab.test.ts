@@ -10,7 +10,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser, launchBrowser } from "../../scripts/lib/browser.ts";
 import { bundleLab, readStoryFiles } from "../../scripts/lib/lab.ts";
-import { damages, stories } from "../lab/stories.ts";
+import { damages, stepOf, stories } from "../lab/stories.ts";
 import { patience } from "./patience.ts";
 
 const hasBrowser = findBrowser() !== undefined;
@@ -48,11 +48,24 @@ async function open(link = address, options: Parameters<Browser["newPage"]>[0] =
 const textOf = (page: Page, selector: string) => page.locator(selector).innerText();
 const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).first().click();
 
-/** Presses a key for each caption, and expects that caption. */
+const phone = { viewport: { width: 390, height: 844 }, reducedMotion: "reduce" } as const;
+
+/** Presses a key for each caption, and expects that caption, Next, all logs and the first violation on the screen. */
 async function stepThrough(page: Page, key: string, captions: readonly string[]): Promise<void> {
+  const look = `({
+    caption: document.querySelector(".sentence").textContent,
+    outside: [...document.querySelectorAll(".sentence, .transport, .logs tbody tr, .verdict p:first-child b")]
+      .filter((part) => {
+        const { top, bottom, right } = part.getBoundingClientRect();
+        return top < 0 || bottom > innerHeight || right > innerWidth;
+      })
+      .map((part) => part.textContent),
+  })`;
   for (const caption of captions) {
     await page.keyboard.press(key);
-    await expect.poll(() => textOf(page, ".sentence"), patience).toBe(caption);
+    await expect
+      .poll(() => page.evaluate(look), patience)
+      .toEqual({ caption: caption.replaceAll("*", ""), outside: [] });
   }
 }
 
@@ -78,13 +91,14 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
     if (found.length > 0) throw new Error(found.join("\n"));
   });
 
-  test("plays each story forwards to the logs of its file, and back", async () => {
-    const page = await open();
+  test("plays the lesson and each story by the arrow keys to the logs of its file, and back, within a phone's screen", async () => {
+    const page = await open(address, phone);
     const files = Object.values(readStoryFiles());
     for (const [at, { id, steps }] of stories.entries()) {
-      await page.getByRole("combobox", { name: "Story" }).selectOption(id);
+      await page.getByRole("combobox", { name: "Story" }).focus();
+      if (at > 0) await page.getByRole("combobox", { name: "Story" }).selectOption(id);
       const captions = steps.map(({ caption }) => caption);
-      await expect.poll(() => textOf(page, ".sentence"), patience).toBe(captions[0]);
+      await expect.poll(() => textOf(page, ".sentence"), patience).toBe(captions[0]!.replaceAll("*", ""));
       const first = await logsOf(page);
       await stepThrough(page, "ArrowRight", captions.slice(1));
       const rows = files[at]!.split("----\n").at(-1)!.trimEnd().split("\n").slice(1);
@@ -96,15 +110,45 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
     }
   });
 
-  test.each(damages)("shows the lost write and the violated properties in $id", async ({ id, write, properties }) => {
+  test.each(damages)("shows the harm and the violated properties in $id", async ({ id, harm, properties }) => {
     const { rule, steps } = stories.find((story) => story.id === id)!;
     const captions = steps.map(({ caption, brokenCaption }) => brokenCaption ?? caption);
-    const page = await open();
+    const page = await open(address, phone);
     await page.getByRole("combobox", { name: "Break a rule" }).selectOption(rule);
     await expect.poll(() => textOf(page, ".sentence"), patience).toBe(captions[0]);
     await stepThrough(page, "ArrowRight", captions.slice(1));
-    expect(await textOf(page, ".requests .lost")).toContain(`Write ${write} lost`);
+    expect(await textOf(page, ".requests :is(.lost, .stale)")).toContain(harm);
     expect(await page.locator(".verdict b").allInnerTexts()).toEqual(properties.map((name) => `Violated: ${name}`));
+  });
+
+  test("moves the messages of a step, and shows the votes, the leader's indexes and the values that they bring", async () => {
+    const page = await open(`${address}#story=lesson&scene=${stepOf("lesson", "are a *majority*")}`);
+    const count = (selector: string) => page.locator(selector).count();
+    const speed = page.getByRole("combobox", { name: "Speed" });
+    await speed.selectOption("0.1");
+    await press(page, "Next");
+    const position = () => page.locator(".ring .message").first().getAttribute("transform");
+    await expect.poll(position, patience).not.toBe(await position());
+    expect([await count(".ring .candidate"), await count(".ballot.granted"), await count(".ballot")]).toEqual([
+      1, 1, 3,
+    ]);
+    await speed.selectOption("5");
+    await expect.poll(() => count(".ring .leader .ballot.granted"), patience).toBe(2);
+    await press(page, "Back");
+    await expect.poll(() => count(".ring .candidate"), patience).toBe(1);
+    await page.goto(`${address}#story=lesson&scene=${stepOf("lesson", "*next index*") + 1}`);
+    await expect.poll(() => page.locator("[data-node=S3] .progress").allTextContents(), patience).toEqual(["1", "3"]);
+    expect(await page.locator(".ring .value").allTextContents()).toEqual(["value 5", "value 5"]);
+    expect(await page.locator(".ring .client").textContent()).toContain("write 5: ok");
+  });
+
+  test("removes a member", async () => {
+    const page = await open(`${address}#story=read`);
+    await page.getByRole("group", { name: "Node", exact: true }).getByRole("button", { name: "S3" }).click();
+    await press(page, "Remove S3");
+    await page.getByRole("combobox", { name: "Speed" }).selectOption("5");
+    await press(page, "Play");
+    await expect.poll(() => textOf(page, ".members"), patience).toBe("Members: voters S1 S2");
   });
 
   test("replays a run from its address, after actions and free play", async () => {
@@ -120,7 +164,7 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
     await expect.poll(() => page.locator(".ring .leader").count(), patience).toBe(1);
     await press(page, "Pause");
     await page.getByRole("button", { name: "Play" }).waitFor();
-    expect(await textOf(page, ".requests")).toMatch(/Write w1 committed at index 3\s+Read at S1 sees/);
+    expect(await textOf(page, ".requests")).toMatch(/Write w1 committed at index 3\s+Read at S1 returns/);
     const picture = (shown: Page) =>
       Promise.all([".ring", ".logs", ".flights", ".sentence"].map((part) => shown.locator(part).innerHTML()));
     const seconds = parseFloat(await textOf(page, ".position"));
@@ -155,7 +199,7 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
 
   test.each(["light", "dark"] as const)("fits 400 pixels and passes axe in the %s theme", async (colorScheme) => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-    for (const link of ["story=figure-7&step=4", "story=figure-8-d&step=10&broken=1"]) {
+    for (const link of ["story=lesson", "story=figure-7&step=4", "story=figure-8-d&step=10&broken=1"]) {
       const page = await open(`${address}#${link}`, { colorScheme, viewport: { width: 400, height: 800 } });
       expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(400);
       await page.evaluate(axe);

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { randomOf } from "../../src/lab/engine/random.ts";
 import { limits, linkOf, type Plan, planOf, startOf, withFreePlay } from "../../src/lab/run/plan.ts";
 import { Run } from "../../src/lab/run/run.ts";
-import { stories } from "./stories.ts";
+import { stepOf, stories } from "./stories.ts";
 
 /** Takes over at a random step of a random story, and lets time pass between random actions. */
 function visit(seed: number, first: readonly string[] = []): Run {
@@ -69,7 +69,7 @@ test("200 random runs with all rules violate nothing and lose no write, and each
   }
 });
 
-test.each(["count-replicas", "outdated-log", "forget-vote"])(
+test.each(["count-replicas", "outdated-log", "forget-vote", "local-read"])(
   "random runs go on to their end under the broken rule %s",
   (rule) => {
     for (const seed of seeds(20)) expect(visit(seed, [`break-rule ${rule}`]).plan.actions).toHaveLength(41);
@@ -83,7 +83,7 @@ test("random runs find a violation if nodes vote for outdated logs", () => {
 test("the link of a run gives the same picture, however the run was divided into frames", () => {
   for (const seed of seeds(30)) {
     const run = visit(seed);
-    expect(pictureOf(new Run(stories, planOf(linkOf(run.plan)).plan))).toBe(pictureOf(run));
+    expect(pictureOf(new Run(stories, planOf(stories, linkOf(run.plan)).plan))).toBe(pictureOf(run));
   }
 });
 
@@ -111,7 +111,7 @@ test("Back leads from any run through its takeover to the first step of its stor
 });
 
 test("the sentence of a commit says whether the entry is of the leader's term", () => {
-  const run = new Run(stories, { ...startOf("figure-8-d"), step: 5 });
+  const run = new Run(stories, { ...startOf("figure-8-d"), step: stepOf("figure-8-d", "four of five") });
   const broken = new Run(stories, run.with("break-rule count-replicas"));
   const firstCommit = (from: Run): string => {
     let now = from;
@@ -152,5 +152,5 @@ test.each([
   ["story=election&at=9&do=0+crash+S7", "no node S7"],
   ["story=election&at=9&do=0+drop+7", "no message 7 is in flight"],
 ])("the link %s is refused with its cause", (link, cause) => {
-  expect(() => new Run(stories, planOf(link).plan)).toThrow(cause);
+  expect(() => new Run(stories, planOf(stories, link).plan)).toThrow(cause);
 });

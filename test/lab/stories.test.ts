@@ -4,10 +4,10 @@ import { afterEach, describe, expect, test } from "vitest";
 import { readStoryFiles } from "../../scripts/lib/lab.ts";
 import { brokenRules } from "../../src/lab/engine/broken-rules.ts";
 import { replayFile } from "../../src/lab/engine/scenario-file.ts";
-import { startOf } from "../../src/lab/run/plan.ts";
+import { planOf, startOf } from "../../src/lab/run/plan.ts";
 import { Run } from "../../src/lab/run/run.ts";
 import { mutants } from "../sim/mutants.ts";
-import { damages, stories } from "./stories.ts";
+import { damages, stepOf, stories } from "./stories.ts";
 
 const files = readStoryFiles();
 const play = (id: string, step: number, isBroken: boolean): Run => new Run(stories, { ...startOf(id), step, isBroken });
@@ -21,23 +21,42 @@ test.each(Object.entries(files))("%s gives its recorded trace, and violates noth
   expect(replayFile(recorded)).toBe(recorded);
 });
 
-test.each(stories)("each step of $id has one sentence", ({ steps }) => {
+test.each(stories)("each step of $id has one short sentence", ({ steps }) => {
   const captions = steps.flatMap(({ caption, brokenCaption }) => [caption, brokenCaption ?? caption]);
   expect(steps.length).toBeGreaterThan(4);
-  expect(captions.filter((caption) => !/^[A-Z][^.]+\.$/.test(caption))).toEqual([]);
+  expect(captions.filter((caption) => !/^[A-Z][^.]+\.$/.test(caption.replaceAll("*", "")))).toEqual([]);
+  const lengths = captions.map((caption) => caption.split(" ").length);
+  expect(Math.max(...lengths)).toBeLessThanOrEqual(17);
+  expect(lengths.reduce((sum, length) => sum + length) / lengths.length).toBeLessThan(13);
+});
+
+test.each([
+  ["story=election&step=10", "election", "The client writes x"],
+  ["story=figure-8-d&step=5", "figure-8-d", "S1 leads term 4"],
+  ["story=figure-8-d&step=10&broken=1", "figure-8-d", "No promise is broken"],
+  ["story=joint-change&step=3", "joint-change", "S1 applies it"],
+])("the link %s of release 0.7.0 leads to the state that it had there", (link, id, words) => {
+  expect(planOf(stories, link).plan.step).toBe(stepOf(id, words));
+});
+
+test("a leader that was replaced answers no read, and its client gets the new value from the next one", () => {
+  const { requests } = play("read", stepOf("read", "tries again"), false);
+  const reads = requests.all.filter(({ name }) => name.startsWith("Read"));
+  expect(reads.map(({ state, answer }) => `${state} ${answer}`)).toEqual(["done 5", "failed null", "done 8"]);
 });
 
 test("each rule that can be broken has one story", () => {
   expect(stories.flatMap(({ rule }) => rule ?? []).sort()).toEqual(Object.keys(brokenRules).sort());
 });
 
-describe.each(damages)("without the rule of $id", ({ id, properties, write }) => {
+describe.each(damages)("without the rule of $id", ({ id, properties, harm }) => {
   const { steps } = stories.find((story) => story.id === id)!;
 
-  test("a committed write is lost, and the checker names the properties", () => {
+  test("a client is harmed, and the checker names the properties", () => {
     const { violations, requests } = play(id, steps.length - 1, true);
     expect(violations.map(({ rule }) => rule)).toEqual(properties);
-    expect(requests.all.filter(({ state }) => state === "lost").map(({ name }) => name)).toEqual([`Write ${write}`]);
+    const harmed = requests.all.filter(({ state }) => state === "lost" || state === "stale");
+    expect(harmed.map(({ name, text }) => `${name} ${text}`)).toEqual([expect.stringContaining(harm)]);
   });
 
   test("a step keeps its caption only if its roles, terms and logs stay the same, or the damage is done already", () => {

@@ -19,13 +19,21 @@ export interface LogRow {
   readonly lastIndex: number;
   readonly commitIndex: number;
   readonly cellAt: (index: number) => LogCell;
+  /** The leader's indexes for this node (Raft paper, figure 2). */
+  readonly progress?: { readonly matchIndex: number; readonly nextIndex: number } | undefined;
 }
 
 interface LogsOptions {
   readonly rows: readonly LogRow[];
   /** How many indexes are shown. They end with that of the longest log. */
   readonly columns: number;
+  readonly caption?: string;
+  /** Adds columns for the `progress` of the rows. */
+  readonly hasProgress?: boolean;
 }
+
+const usualCaption =
+  "Each entry shows its term. A solid entry is committed as far as that node knows, and the bar is its commit index.";
 
 /** Figure 7 of the Raft paper has eight terms. */
 const termColours = 8;
@@ -35,7 +43,7 @@ export function termClass(term: number | undefined): string {
   return term === undefined || term === 0 ? "term-none" : `term-${term % termColours}`;
 }
 
-export function Logs({ rows, columns }: LogsOptions): VNode {
+export function Logs({ rows, columns, caption = usualCaption, hasProgress = false }: LogsOptions): VNode {
   const last = Math.max(columns, ...rows.map(({ lastIndex }) => lastIndex));
   const first = last - columns + 1;
   const indexes = Array.from({ length: columns }, (_, at) => first + at);
@@ -43,10 +51,7 @@ export function Logs({ rows, columns }: LogsOptions): VNode {
   const isLong = last >= 1000;
   return (
     <table class="logs">
-      <caption>
-        Each entry shows its term. A solid entry is committed as far as that node knows, and the bar is its commit
-        index.
-      </caption>
+      <caption>{caption}</caption>
       <thead>
         <tr>
           <th scope="col">index{isLong && <small>from {first}</small>}</th>
@@ -55,6 +60,12 @@ export function Logs({ rows, columns }: LogsOptions): VNode {
               {isLong ? `’${String(index).slice(-2)}` : index}
             </th>
           ))}
+          {hasProgress &&
+            ["match", "next"].map((name) => (
+              <th key={name} scope="col" class="progress">
+                {name}
+              </th>
+            ))}
         </tr>
       </thead>
       <tbody>
@@ -68,6 +79,12 @@ export function Logs({ rows, columns }: LogsOptions): VNode {
             ) : (
               indexes.map((index) => <Cell key={index} row={row} index={index} />)
             )}
+            {hasProgress &&
+              [row.progress?.matchIndex, row.progress?.nextIndex].map((index, at) => (
+                <td key={at} class="progress">
+                  {index}
+                </td>
+              ))}
           </tr>
         ))}
       </tbody>
@@ -96,8 +113,9 @@ function Behind({
 }
 
 function Cell({ row, index }: { readonly row: LogRow; readonly index: number }): VNode {
-  if (index > row.lastIndex) return <td />;
-  const mark = index === row.commitIndex ? "commit-index" : "";
+  const next = index === row.progress?.nextIndex ? "next-index" : "";
+  if (index > row.lastIndex) return <td class={next} />;
+  const mark = index === row.commitIndex ? `commit-index ${next}` : next;
   if (index < row.firstIndex) {
     return (
       <td class={mark}>

@@ -29,6 +29,20 @@ export const brokenRules = {
     if (down) disk.hardState = { ...disk.hardState, vote: null };
     event();
   },
+  /** A leader answers a read from its own state, without asking a majority whether it still leads (section 8). */
+  "local-read": ({ raft }: Host, event: () => void): void => {
+    if (raft.role === "leader") {
+      raft.readIndex = (context) => {
+        raft.confirmRead({ context, index: raft.log.commitIndex });
+        return true;
+      };
+    }
+    try {
+      event();
+    } finally {
+      Reflect.deleteProperty(raft, "readIndex");
+    }
+  },
 };
 
 export type BrokenRule = keyof typeof brokenRules;

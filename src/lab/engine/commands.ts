@@ -85,6 +85,10 @@ export function perform(stage: ScenarioGroup, command: string, input = ""): void
       return stage.read(first);
     case "add-member":
       return stage.addMember(first, second);
+    case "remove-member":
+      return stage.removeMember(first, second);
+    case "start-over":
+      return stage.startOver();
     case "deliver":
     case "drop":
       return stage.deliverOne(flightOf(stage, first), name === "drop");

@@ -47,7 +47,7 @@ export interface Audience {
 export class ScenarioGroup {
   /** The rule that all nodes break from now on. */
   brokenRule: BrokenRule | null = null;
-  private readonly cluster = new Network<Player>();
+  private cluster = new Network<Player>();
   private readonly audience: Audience | null;
   private time: RealTime | null = null;
   /** The first configuration of the group, to which a new member applies the changes in the log. */
@@ -56,6 +56,13 @@ export class ScenarioGroup {
   constructor(audience: Audience | null = null) {
     this.audience = audience;
     if (audience?.violated !== undefined) this.cluster.witness.onViolation = (found) => audience.violated?.(found);
+  }
+
+  /** Discards all nodes and messages, so that a story can go on with another group. */
+  startOver(): void {
+    const { onViolation } = this.cluster.witness;
+    this.cluster = new Network<Player>();
+    this.cluster.witness.onViolation = onViolation;
   }
 
   useRealTime(seed: number): void {
@@ -142,6 +149,15 @@ export class ScenarioGroup {
       const proposal = raft.proposeChange(change, nowMs);
       if (proposal.accepted) this.enter(newcomer, options, beginning);
       else this.audience?.proposed(proposer, `to add ${newcomer}`, proposal);
+    });
+  }
+
+  /** Asks the leader of `id` to remove a member. The node goes on running. */
+  removeMember(id: NodeId, member: NodeId): void {
+    const proposer = this.proposerFor(id);
+    this.act(proposer, ({ raft, nowMs }) => {
+      const proposal = raft.proposeChange({ changes: [{ type: "remove", id: member }], transition: "auto" }, nowMs);
+      if (!proposal.accepted) this.audience?.proposed(proposer, `to remove ${member}`, proposal);
     });
   }
 

@@ -17,23 +17,31 @@ const words = {
   "No-op":
     "The empty entry with which a leader opens its term. It lets the leader commit earlier entries without waiting for a write.",
   "Commit index": "The last index that a node knows to be committed. Followers learn it from their leader.",
+  Value: "The last write that a node has applied. A node applies each entry once it knows that the entry is committed.",
+  "Match index, next index":
+    "A leader keeps both for each follower: the last entry that the follower has confirmed, and the next one to send. A refusal moves the next index back.",
+  Read: "A leader may have been replaced without knowing it. So it answers a read only after a majority has confirmed that it still leads.",
   Heartbeat: "A leader's regular message, which restarts the timers of its followers.",
   "Pre-vote": "A trial election that changes no term, so a node that was cut off can't depose a working leader.",
   "Check-quorum": "A leader steps down if it hears from no majority, and a node that hears its leader refuses to vote.",
   Snapshot:
     "The state after some entries, which replaces them. A follower gets it if the leader has deleted entries that it needs.",
   "Joint configuration":
-    "The stage between two sets of voters, in which each election and each commit needs a majority of both.",
+    "The stage between two sets of voters, in which each election and each commit needs a majority of both. In the paper a configuration counts once it is appended, and here once it is applied, so that it never has to be undone.",
   "3@2":
     "In messages, the entry at index 3 of term 2. AppendEntries carries entries, and “after” names the entry that must come before them.",
 };
 
-export function Glossary(): VNode {
+export function openGlossary(): void {
+  const heading = document.getElementById("words");
+  heading?.parentElement?.setAttribute("open", "");
+  heading?.focus();
+}
+
+export function Glossary({ isOpen }: { readonly isOpen: boolean }): VNode {
   return (
-    <section class="card words" aria-labelledby="words">
-      <h2 id="words" tabIndex={-1}>
-        Raft in a few words
-      </h2>
+    <details class="card words" open={isOpen}>
+      <summary id="words">Raft in a few words</summary>
       <dl>
         {Object.entries(words).map(([word, meaning]) => (
           <div key={word}>
@@ -48,6 +56,6 @@ export function Glossary(): VNode {
         are those of the Raft paper, “In Search of an Understandable Consensus Algorithm” by Ongaro and Ousterhout. The
         address of the page holds your run, so a link replays it.
       </p>
-    </section>
+    </details>
   );
 }

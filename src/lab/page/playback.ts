@@ -4,18 +4,29 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { packageVersion } from "../../protocol/version.ts";
 import { limits, linkOf, type Plan, planOf, startOf } from "../run/plan.ts";
 import { Run } from "../run/run.ts";
+import type { Scene } from "../run/scene.ts";
 import type { Story } from "../run/story.ts";
 
 export interface Playback {
   readonly run: Run;
   /** Why the page does not show or do what was asked; empty otherwise. */
   readonly notice: string;
+  /** The state of the run, or an earlier moment while the film of a step plays. */
+  readonly scene: Scene;
   readonly isPlaying: boolean;
   readonly speed: number;
   /** Shows another plan. Time goes on running if it did. */
   readonly show: (plan: Plan, notice?: string) => void;
+  /** Plays the film of the step from its start. */
+  readonly replay: () => void;
   readonly setPlaying: (isPlaying: boolean) => void;
   readonly setSpeed: (speed: number) => void;
+}
+
+interface Shown {
+  readonly run: Run;
+  readonly notice: string;
+  readonly isFromAddress?: boolean;
 }
 
 /** A hidden tab gets no frames, and its run should not jump when it is shown again. */
@@ -27,9 +38,11 @@ export function usePlayback(stories: readonly Story[]): Playback {
   const [shown, setShown] = useState(() => fromAddress(stories));
   const [isPlaying, setPlaying] = useState(false);
   const [speed, setSpeed] = useState(1);
+  const [filmMs, setFilmMs] = useState<number | null>(null);
   // A frame and a click can both come before the next render.
   const latest = useRef(shown);
-  const update = (next: typeof shown): void => {
+  const update = (next: Shown): void => {
+    setFilmMs(null);
     latest.current = next;
     setShown(next);
   };
@@ -48,6 +61,8 @@ export function usePlayback(stories: readonly Story[]): Playback {
       run: run.to(stories, plan),
       notice: isOver ? "A run ends after ten minutes. Go back, or choose a story." : notice,
     });
+    const isNextStep = plan.story === run.plan.story && plan.step === run.plan.step + 1;
+    if (isNextStep && !matchMedia("(prefers-reduced-motion: reduce)").matches) setFilmMs(0);
   };
 
   useEffect(() => {
@@ -68,29 +83,46 @@ export function usePlayback(stories: readonly Story[]): Playback {
   // A plain effect ends only after the next frame, which would move a paused run on.
   useLayoutEffect(() => {
     if (!isPlaying) return;
-    let lastMs = performance.now();
-    let frame = requestAnimationFrame(function advance() {
-      const passedMs = Math.round(Math.min(performance.now() - lastMs, maxFrameMs) * speed);
-      lastMs = performance.now();
+    const stop = eachFrame(speed, (passedMs) => {
       const { plan } = latest.current.run;
-      show({ ...plan, atMs: Math.min((plan.atMs ?? 0) + passedMs, limits.runMs) });
-      frame = requestAnimationFrame(advance);
+      show({ ...plan, atMs: Math.min((plan.atMs ?? 0) + Math.round(passedMs), limits.runMs) });
     });
     const timer = setInterval(writeAddress, addressEveryMs);
     return () => {
-      cancelAnimationFrame(frame);
+      stop();
       clearInterval(timer);
     };
   }, [isPlaying, speed]);
 
-  return { ...shown, isPlaying, speed, show, setPlaying, setSpeed };
+  const { film } = shown.run;
+  const moment = film !== null && filmMs !== null && filmMs < film.durationMs ? film.at(filmMs) : null;
+  const isMoving = moment !== null;
+  useLayoutEffect(() => {
+    if (!isMoving) return;
+    return eachFrame(speed, (passedMs) => setFilmMs((atMs) => (atMs === null ? null : atMs + passedMs)));
+  }, [isMoving, speed]);
+
+  const replay = (): void => setFilmMs(0);
+  return { ...shown, scene: moment ?? shown.run.scene, isPlaying, speed, show, replay, setPlaying, setSpeed };
 }
 
-function fromAddress(stories: readonly Story[]): { run: Run; notice: string; isFromAddress?: boolean } {
+/** Calls `advance` before each frame, until the returned function is called. */
+function eachFrame(speed: number, advance: (passedMs: number) => void): () => void {
+  let lastMs = performance.now();
+  let frame = requestAnimationFrame(function next() {
+    const passedMs = Math.min(performance.now() - lastMs, maxFrameMs) * speed;
+    lastMs = performance.now();
+    frame = requestAnimationFrame(next);
+    advance(passedMs);
+  });
+  return () => cancelAnimationFrame(frame);
+}
+
+function fromAddress(stories: readonly Story[]): Shown {
   const first = (): Run => new Run(stories, startOf(stories[0]?.id ?? ""));
   if (location.hash.length <= 1) return { run: first(), notice: "", isFromAddress: true };
   try {
-    const { plan, version } = planOf(location.hash.slice(1));
+    const { plan, version } = planOf(stories, location.hash.slice(1));
     // Actions that lie ahead would otherwise fail only when their time comes.
     void new Run(stories, { ...plan, atMs: plan.actions.at(-1)?.atMs ?? null });
     const notice = `This link was made with release ${version}, and this page is ${packageVersion}, so the run may differ.`;

@@ -1,124 +1,219 @@
-/** Draws the nodes in a ring, with their timers, their links and the messages in flight. */
+/** Draws a scene: the nodes in a ring, the client beside them, and the messages on their way. */
 
 import type { VNode } from "preact";
 import { termClass } from "../../console/shared/logs.tsx";
-import { isMember, isVoter } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { isReply, type Message } from "../../raft/message.ts";
-import type { Flight } from "../engine/real-time.ts";
-import type { ScenarioGroup } from "../engine/scenario-group.ts";
-import type { Run } from "../run/run.ts";
+import { messageText } from "../engine/wording.ts";
+import { lossProgress } from "../run/film.ts";
+import type { ClientRequest } from "../run/requests.ts";
+import { client, isRefusal, type NodeView, type Scene, type Trip } from "../run/scene.ts";
 
 interface Point {
   readonly x: number;
   readonly y: number;
 }
 
-interface RingOptions {
-  readonly run: Run;
+export interface SceneOptions {
+  readonly scene: Scene;
+  /** Whether the reader knows this word, so that the picture may show what it names. */
+  readonly shows: (word: string) => boolean;
   readonly selected: NodeId;
-  readonly select: (id: NodeId) => void;
 }
 
-const radius = 33;
+const radius = 37;
 const timerRadius = radius + 5;
+const shownRequests = 4;
 
-/** The role or fault of a node, in a word or two. Membership is as the node itself knows it. */
-export function stateOf(group: ScenarioGroup, id: NodeId): string {
-  const { role, configuration } = group.raft(id);
-  if (group.isDown(id)) return "down";
-  if (!isMember(configuration, id)) return "outside";
-  if (!isVoter(configuration, id)) return "learner";
-  return role === "preCandidate" ? "pre-vote" : role;
-}
-
-export function Ring({ run, selected, select }: RingOptions): VNode {
-  const { group } = run;
-  const { ids } = group;
-  const pointOf = (id: NodeId): Point => {
-    const angle = (ids.indexOf(id) / ids.length - 1 / 4) * 2 * Math.PI;
-    return { x: 230 + 180 * Math.cos(angle), y: (ids.length === 3 ? 200 : 172) + 130 * Math.sin(angle) };
+export function Ring({
+  scene,
+  shows,
+  selected,
+  select,
+}: SceneOptions & { readonly select: (id: NodeId) => void }): VNode {
+  const { nodes, links, losses, trips, requests } = scene;
+  const count = nodes.length;
+  const pointOf = (id: string): Point => {
+    if (count === 1) return { x: id === client ? 100 : 350, y: 172 };
+    if (id === client) return { x: 52, y: 24 };
+    const angle = (nodes.findIndex((node) => node.id === id) / count - 1 / 4) * 2 * Math.PI;
+    return count === 3
+      ? { x: 250 + 175 * Math.cos(angle), y: 210 + 150 * Math.sin(angle) }
+      : { x: 230 + 184 * Math.cos(angle), y: 174 + 130 * Math.sin(angle) };
   };
-  const pairs = ids.flatMap((one, at) => ids.slice(at + 1).map((other) => [one, other] as const));
-  const description = ids.map((id) => `${id}: ${stateOf(group, id)} in term ${group.raft(id).term}`).join(". ");
+  const line = (from: string, to: string, kind: string): VNode => {
+    const [one, other] = [pointOf(from), pointOf(to)];
+    return <line key={`${from} ${to}`} class={kind} x1={one.x} y1={one.y} x2={other.x} y2={other.y} />;
+  };
+  const asked = new Set([
+    ...trips.flatMap(({ message, from, to }) => (message === null ? [from === client ? to : from] : [])),
+    ...requests.slice(-shownRequests).flatMap(({ state, node }) => (state === "waiting" ? [node] : [])),
+  ]);
+  const description = nodes.map(
+    ({ id, state, term, value }) => `${id}: ${state} in term ${term}, value ${value ?? "none"}`,
+  );
   return (
-    <svg class="ring" viewBox="0 0 460 345" role="img" aria-label={description}>
-      {pairs.map(([one, other]) => {
-        const [from, to] = [pointOf(one), pointOf(other)];
-        const kind = group.isCut(one, other) ? "link cut" : "link";
-        return <line key={`${one} ${other}`} class={kind} x1={from.x} y1={from.y} x2={to.x} y2={to.y} />;
-      })}
-      {run.lostMessages.map(({ from, to }, at) => (
-        <path key={at} class="loss" d="M-5-5 5 5M-5 5 5-5" transform={along(pointOf(from), pointOf(to), 0.7)} />
+    <svg class="ring" viewBox="0 0 460 356" role="img" aria-label={description.join(". ")}>
+      {links.map(({ from, to, isCut }) => line(from, to, isCut ? "link cut" : "link"))}
+      {[...asked].map((id) => line(client, id, "link asked"))}
+      {losses.map(({ from, to }, at) => (
+        <path
+          key={at}
+          class="loss"
+          d="M-5-5 5 5M-5 5 5-5"
+          transform={moveTo(along(pointOf(from), pointOf(to), lossProgress))}
+        />
       ))}
-      {group.flights.map((flight) => {
-        const { message, number } = flight;
-        const position = along(pointOf(message.from), pointOf(message.to), progressOf(flight, group));
-        return <path key={number} class={messageClass(message)} d="M8 0-6 6-6-6Z" transform={position} />;
-      })}
-      {ids.map((id) => (
+      <g class="client" transform={moveTo(pointOf(client))}>
+        <rect x="-50" y="-21" width="100" height="42" rx="8" />
+        <text class="name" y={requests.length === 0 ? 5 : -3}>
+          client
+        </text>
+        <text y="13">{clientText(requests.at(-1), trips)}</text>
+      </g>
+      {nodes.map((node) => (
         <g
-          key={id}
-          class={`node ${stateOf(group, id)} ${id === selected ? "selected" : ""}`}
-          transform={`translate(${pointOf(id).x} ${pointOf(id).y})`}
-          onClick={() => select(id)}
+          key={node.id}
+          class={`node ${node.state === "down" || shows("follower") ? node.state : ""} ${node.id === selected && shows("consensus") ? "selected" : ""}`}
+          transform={moveTo(pointOf(node.id))}
+          onClick={() => select(node.id)}
         >
-          <NodeMark group={group} id={id} />
+          <NodeMark node={node} nowMs={scene.nowMs} shows={shows} />
         </g>
+      ))}
+      {trips.map((trip, at) => (
+        <TripMark key={at} trip={trip} from={pointOf(trip.from)} to={pointOf(trip.to)} shows={shows} />
       ))}
     </svg>
   );
 }
 
-function NodeMark({ group, id }: { readonly group: ScenarioGroup; readonly id: NodeId }): VNode {
-  const { term, vote, role, deadlineMs, timing } = group.raft(id);
-  const hasTimer = !group.isDown(id) && role !== "leader" && Number.isFinite(deadlineMs);
-  const left = (deadlineMs - group.nowMs) / timing.electionMaxMs;
+/** The client's last request, with the answer once that has arrived. */
+function clientText(request: ClientRequest | undefined, trips: readonly Trip[]): string {
+  const trip = trips.findLast(({ message }) => message === null);
+  if (request === undefined || trip?.from === client) return "";
+  const name = request.name.startsWith("Read") ? "read" : request.name.toLowerCase();
+  if (request.state === "waiting" || trip?.from === request.node) return `${name}: waits`;
+  return `${name}: ${request.answer ?? (request.state === "failed" ? "failed" : "unsure")}`;
+}
+
+function NodeMark({
+  node,
+  nowMs,
+  shows,
+}: Pick<SceneOptions, "shows"> & { readonly node: NodeView; readonly nowMs: number }): VNode {
+  const { id, state, term, vote, votes, timer, value } = node;
+  const hasState = state === "down" || shows("follower");
+  const hasVotes = votes.length > 0 && shows("vote");
   return (
     <>
-      <circle class={`body ${termClass(term)}`} r={radius} />
-      {hasTimer && (
-        <circle class="timer" r={timerRadius} pathLength={1} stroke-dasharray={`${left} 1`} transform="rotate(-90)" />
+      <circle class={`body ${termClass(shows("term") ? term : 0)}`} r={radius} />
+      {timer !== null && shows("timer") && (
+        <circle
+          class="timer"
+          r={timerRadius}
+          pathLength={1}
+          stroke-dasharray={`${Math.max(0, timer.deadlineMs - nowMs) / timer.maxMs} 1`}
+          transform="rotate(-90)"
+        />
       )}
-      <text class="name" y="-13">
+      <text class="name" y={shows("term") ? -18 : hasState ? -6 : 5}>
         {id}
       </text>
-      <text y="0">{stateOf(group, id)}</text>
-      <text y="12">term {term}</text>
-      {vote !== null && (
-        <text class="vote" y="23">
+      {hasState && <text y={shows("term") ? -4 : 9}>{state}</text>}
+      {shows("term") && <text y="9">term {term}</text>}
+      {hasVotes &&
+        votes.map((reply, at) => (
+          <circle
+            key={at}
+            class={`ballot ${reply}`}
+            cx={(at - (votes.length - 1) / 2) * Math.min(11, 56 / votes.length)}
+            cy="19"
+            r={votes.length > 5 ? 3 : 4}
+          />
+        ))}
+      {!hasVotes && vote !== null && shows("vote") && (
+        <text class="vote" y="21">
           voted {vote}
         </text>
+      )}
+      {(value !== null || !shows("follower")) && (
+        <g class="value">
+          <rect x="-30" y="27" width="60" height="19" rx="5" />
+          <text y="41">
+            value <tspan>{value ?? "–"}</tspan>
+          </text>
+        </g>
       )}
     </>
   );
 }
 
-/** A story lets no time pass in most steps, so new messages stand a little way along their link, one behind the other. */
-function progressOf({ message, number, sentMs, dueMs }: Flight, group: ScenarioGroup): number {
-  const behind = group.flights.filter(
-    (other) =>
-      other.number > number &&
-      other.sentMs === sentMs &&
-      other.message.from === message.from &&
-      other.message.to === message.to,
-  );
-  const start = Math.min(0.15 + 0.14 * behind.length, 0.9);
-  return start + (1 - start) * ((group.nowMs - sentMs) / (dueMs - sentMs));
+interface TripOptions extends Pick<SceneOptions, "shows"> {
+  readonly trip: Trip;
+  readonly from: Point;
+  readonly to: Point;
 }
 
-/** Returns the transform to a point between the rims of two nodes, to the right of their link. */
-function along(from: Point, to: Point, progress: number): string {
-  const degrees = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;
-  const free = Math.hypot(to.x - from.x, to.y - from.y) - 2 * timerRadius;
-  return `translate(${from.x} ${from.y}) rotate(${degrees}) translate(${timerRadius + free * progress} 7)`;
+function TripMark({ trip, from, to, shows }: TripOptions): VNode {
+  const { message, progress } = trip;
+  const isUnknown = (trip.label === "commit" && !shows("commit")) || (trip.label === "no-op" && !shows("no-op"));
+  const label = isUnknown ? "…" : trip.label;
+  const width = Math.max(20, 10 + 6.4 * label.length);
+  const angle = Math.atan2(to.y - from.y, to.x - from.x);
+  const tip = { x: (width / 2 + 1) * Math.cos(angle), y: 11 * Math.sin(angle) };
+  const kind = message === null ? `message of-client ${trip.to === client ? "reply" : ""}` : messageClass(message);
+  return (
+    <g class={kind} transform={moveTo(along(from, to, progress))}>
+      {message !== null && <title>{messageText(message)}</title>}
+      <path d="M7 0-3 6-3-6Z" transform={`${moveTo(tip)} rotate(${(angle * 180) / Math.PI})`} />
+      <rect x={-width / 2} y="-9" width={width} height="18" rx="9" />
+      <text y="4">{label}</text>
+    </g>
+  );
+}
+
+/** Returns a point between the rims of two nodes, to the right of their link. */
+function along(from: Point, to: Point, progress: number): Point {
+  const length = Math.hypot(to.x - from.x, to.y - from.y);
+  const [x, y] = [(to.x - from.x) / length, (to.y - from.y) / length];
+  const ahead = timerRadius + (length - 2 * timerRadius) * progress;
+  const aside = 9;
+  return { x: from.x + x * ahead - y * aside, y: from.y + y * ahead + x * aside };
+}
+
+function moveTo({ x, y }: Point): string {
+  return `translate(${x} ${y})`;
 }
 
 export function messageClass(message: Message): string {
   const { type } = message;
   const isVote = type === "requestVote" || type === "voteReply";
   const isLog = type === "appendEntries" || type === "appendReply" || type === "installSnapshot";
-  const isRefusal = type === "voteReply" ? !message.granted : type === "appendReply" && message.rejection !== null;
-  const colour = isRefusal ? "refusal" : isVote ? "of-vote" : isLog ? "of-log" : "of-heartbeat";
+  const colour = isRefusal(message) ? "refusal" : isVote ? "of-vote" : isLog ? "of-log" : "of-heartbeat";
   return `message ${colour} ${isReply(message) ? "reply" : ""}`;
+}
+
+const legend = [
+  ["timer", "", "◠ timer"],
+  ["vote", "of-vote", "▶ votes"],
+  ["vote", "", "●○ votes won"],
+  ["no-op", "of-log", "▶ entries"],
+  ["heartbeat", "of-heartbeat", "♥ heartbeat"],
+  ["replication", "loss", "✕ lost"],
+] as const;
+
+export function Legend({ shows }: Pick<SceneOptions, "shows">): VNode {
+  return (
+    <p class="legend">
+      {legend.map(
+        ([word, kind, text]) =>
+          shows(word) && (
+            <span key={text} class={kind}>
+              {text}
+            </span>
+          ),
+      )}
+    </p>
+  );
 }

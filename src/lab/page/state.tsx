@@ -2,12 +2,10 @@
 
 import type { VNode } from "preact";
 import { type LogRow, Logs } from "../../console/shared/logs.tsx";
-import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Rule } from "../checks/violation.ts";
-import type { ScenarioGroup } from "../engine/scenario-group.ts";
-import { commandText, configurationText } from "../engine/wording.ts";
-import type { Run } from "../run/run.ts";
-import { stateOf } from "./ring.tsx";
+import { configurationText } from "../engine/wording.ts";
+import { entryName, type NodeView, type Scene } from "../run/scene.ts";
+import type { SceneOptions } from "./ring.tsx";
 
 const shownRequests = 4;
 
@@ -20,45 +18,43 @@ const meanings: Partial<Record<Rule, string>> = {
   "linearizable reads": "a read sees every write that was committed before it began",
 };
 
-export function GroupLogs({ group }: { readonly group: ScenarioGroup }): VNode {
-  const rows = group.ids.map((id) => rowOf(group, id));
-  const columns = Math.min(12, Math.max(6, ...rows.map(({ lastIndex }) => lastIndex)));
-  const commitIndex = Math.max(...rows.map((row) => row.commitIndex));
-  const newest = rows.find((row) => row.commitIndex === commitIndex);
+/** Of several leaders, the selected one shows its indexes, or else that of the latest term. */
+export function GroupLogs({ scene: { nodes }, shows, selected }: SceneOptions): VNode {
+  const leaders = nodes.filter(({ followers }) => followers.size > 0).toSorted((one, other) => other.term - one.term);
+  const leader = shows("match") ? (leaders.find(({ id }) => id === selected) ?? leaders[0]) : undefined;
+  const rows = nodes.map((node) => rowOf(node, leader));
+  const columns = Math.min(12, Math.max(5, ...rows.map(({ lastIndex }) => lastIndex)));
+  const commitIndex = Math.max(...nodes.map((node) => node.commitIndex));
+  const newest = nodes.find((node) => node.commitIndex === commitIndex);
+  const caption = [
+    "An entry shows its term above its content.",
+    shows("commit") && "Up to the bar, that node knows its entries to be committed.",
+    leader !== undefined && `The match index and next index (▲) are those of the leader ${leader.id}.`,
+  ];
   return (
     <>
-      <Logs rows={rows} columns={columns} />
-      {newest && <p class="members">Members: {configurationText(group.raft(newest.id).configuration)}</p>}
+      <Logs rows={rows} columns={columns} caption={caption.filter(Boolean).join(" ")} hasProgress={shows("match")} />
+      {newest && shows("consensus") && <p class="members">Members: {configurationText(newest.configuration)}</p>}
     </>
   );
 }
 
-function rowOf(group: ScenarioGroup, id: NodeId): LogRow {
-  const { firstIndex, commitIndex, entries } = group.look(id);
+function rowOf({ id, state, firstIndex, commitIndex, entries }: NodeView, leader: NodeView | undefined): LogRow {
   const cellAt = (index: number) => {
     const entry = entries[index - firstIndex];
-    return entry === undefined ? {} : { term: entry.term, text: nameOf(entry) };
+    return entry === undefined ? {} : { term: entry.term, text: entryName(entry) };
   };
   const lastIndex = firstIndex + entries.length - 1;
-  return { id, state: stateOf(group, id), isDown: group.isDown(id), firstIndex, lastIndex, commitIndex, cellAt };
+  const progress = leader?.followers.get(id);
+  return { id, state, isDown: state === "down", firstIndex, lastIndex, commitIndex, cellAt, progress };
 }
 
-function nameOf(entry: Entry): string {
-  if (entry.change === undefined) return entry.kind === "noop" ? "no-op" : commandText(entry);
-  const { changes } = entry.change;
-  const [first] = changes;
-  if (first === undefined) return "end joint";
-  if (changes.length > 1) return "joint";
-  return `${first.id} ${first.type === "addVoter" ? "votes" : first.type === "remove" ? "leaves" : "learns"}`;
-}
-
-/** Lists the latest requests, and every lost write. */
-export function Clients({ run }: { readonly run: Run }): VNode {
-  const { all } = run.requests;
+/** Lists the latest requests, and each one that a broken rule has harmed. */
+export function Clients({ scene: { requests: all } }: { readonly scene: Scene }): VNode {
   return (
     <ul class="requests" aria-label="Requests of clients">
       {all.map(({ name, state, text }, at) =>
-        state === "lost" || at >= all.length - shownRequests ? (
+        state === "lost" || state === "stale" || at >= all.length - shownRequests ? (
           <li key={at} class={state}>
             <b>{name}</b> {text}
           </li>
@@ -68,7 +64,7 @@ export function Clients({ run }: { readonly run: Run }): VNode {
   );
 }
 
-export function Verdict({ run: { violations } }: { readonly run: Run }): VNode {
+export function Verdict({ scene: { violations } }: { readonly scene: Scene }): VNode {
   return (
     <div class={violations.length === 0 ? "verdict" : "verdict violated"} role="status">
       {violations.length === 0 && "All safety properties hold. They are checked after every event."}

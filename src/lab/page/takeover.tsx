@@ -2,8 +2,10 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useRef } from "preact/hooks";
+import { isMember } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { messageText } from "../engine/wording.ts";
+import { hints } from "../run/narration.ts";
 import { limits } from "../run/plan.ts";
 import type { Run } from "../run/run.ts";
 import { messageClass } from "./ring.tsx";
@@ -51,6 +53,9 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
   const { log, options, role, isVoter } = group.raft(id);
   const isDown = group.isDown(id);
   const others = group.ids.filter((other) => other !== id);
+  // A node that is down can't pass on the request to remove it.
+  const leaders = group.ids.filter((one) => !group.isDown(one) && group.raft(one).role === "leader");
+  const [leader] = leaders.toSorted((one, other) => group.raft(other).term - group.raft(one).term);
   const action = (text: string, command: string, isOff = isDown): VNode => (
     <Button press={() => act(command)} isOff={isOff}>
       {text}
@@ -64,6 +69,11 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
   return (
     <section class="card" aria-labelledby="takeover">
       <h2 id="takeover">Take over</h2>
+      {group.brokenRule !== null && run.plan.atMs !== null && (
+        <p class="notice hint">
+          <b>To cause the harm yourself:</b> {hints[group.brokenRule]}
+        </p>
+      )}
       <div class="row" role="group" aria-label="Node">
         <span>Node</span>
         {group.ids.map((one) => (
@@ -82,6 +92,11 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
           "Add a member",
           `add-member ${id} S${group.ids.length + 1}`,
           isDown || group.ids.length >= limits.nodes,
+        )}
+        {action(
+          `Remove ${id}`,
+          `remove-member ${leader} ${id}`,
+          leader === undefined || !isMember(group.raft(leader).configuration, id),
         )}
         {action("Compact", `compact ${id} ${log.appliedIndex}`, isDown || log.appliedIndex < log.firstIndex)}
       </div>

@@ -6,26 +6,26 @@ import type { BrokenRule } from "../engine/broken-rules.ts";
 import { type Plan, startOf, withFreePlay } from "../run/plan.ts";
 import type { Story } from "../run/story.ts";
 import { type Playback, usePlayback } from "./playback.ts";
-import { Ring } from "./ring.tsx";
+import { Legend, Ring } from "./ring.tsx";
 import { Clients, GroupLogs, Verdict } from "./state.tsx";
 import { Button, Messages, NodeControls } from "./takeover.tsx";
-import { Glossary } from "./glossary.tsx";
+import { Glossary, openGlossary } from "./glossary.tsx";
 
 const ruleNames: Readonly<Record<BrokenRule, string>> = {
   "count-replicas": "Commit by counting replicas",
   "outdated-log": "Vote for an outdated log",
   "forget-vote": "Forget the vote in a restart",
+  "local-read": "Read without a majority",
 };
-
-const ruleHint = "To break a rule in any other story, first press “Run freely from here”.";
 
 const speeds = [0.1, 0.25, 0.5, 1, 2, 5];
 
 export function Laboratory({ stories }: { readonly stories: readonly Story[] }): VNode {
   const playback = usePlayback(stories);
-  const { run, notice, isPlaying, show, setPlaying } = playback;
+  const { run, scene, notice, isPlaying, show, setPlaying } = playback;
   const [choice, select] = useState("");
   const selected = run.group.ids.includes(choice) ? choice : (run.group.ids[0] ?? "");
+  const { shows } = run;
   const act = (command: string): void => show(run.with(command));
   const jump = (plan: Plan | null, reason?: string): void => {
     setPlaying(false);
@@ -33,10 +33,13 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
   };
 
   useLayoutEffect(() => {
-    const onKey = ({ key, target, altKey, metaKey }: KeyboardEvent): void => {
-      if (altKey || metaKey || (target instanceof Element && target.matches("select, [type=range], pre"))) return;
-      if (key === "ArrowRight") jump(run.next);
-      if (key === "ArrowLeft") jump(run.previous);
+    const onKey = (event: KeyboardEvent): void => {
+      const { key, target, altKey, metaKey } = event;
+      if (altKey || metaKey || (target instanceof Element && target.matches("[type=range], pre"))) return;
+      if (key !== "ArrowRight" && key !== "ArrowLeft") return;
+      // A list that has the focus would change its choice. It still does so for the arrows up and down.
+      event.preventDefault();
+      jump(key === "ArrowRight" ? run.next : run.previous);
     };
     addEventListener("keydown", onKey);
     return () => removeEventListener("keydown", onKey);
@@ -46,10 +49,10 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
     <>
       <header>
         <h1>
-          Raft laboratory <small>durable-raft's real core, step by step</small>
+          Raft laboratory <small>how servers agree, shown on durable-raft's real core</small>
         </h1>
         <Choices stories={stories} playback={playback} jump={jump} />
-        <Button press={() => document.getElementById("words")?.focus()}>Glossary</Button>
+        <Button press={openGlossary}>Glossary</Button>
       </header>
       <main>
         {notice !== "" && (
@@ -58,8 +61,9 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
           </p>
         )}
         <section class="card teller" aria-label="Story">
+          <Chapters stories={stories} playback={playback} jump={jump} />
           <p class="sentence" aria-live={isPlaying ? "off" : "polite"}>
-            {run.sentence}
+            {run.sentence.split("*").map((part, at) => (at % 2 === 0 ? part : <dfn key={at}>{part}</dfn>))}
           </p>
           {run.plan.atMs !== null && (
             <p class="last-message">
@@ -69,26 +73,28 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
           )}
           <Transport stories={stories} playback={playback} jump={jump} />
         </section>
-        <section class="card" aria-label="Nodes">
-          <Ring run={run} selected={selected} select={select} />
-          <p class="legend">
-            <span class="message of-vote">▶ votes</span> <span class="message of-log">▶ entries</span>{" "}
-            <span class="message of-heartbeat">▶ heartbeats, reads</span> <span>▷ reply</span>{" "}
-            <span class="refusal">▷ refusal</span> <span class="loss">✕ lost</span> <span>◠ election timer</span>
-          </p>
+        <section class={shows("log") ? "card stage" : "card stage alone"} aria-label="Nodes">
+          <Ring scene={scene} shows={shows} selected={selected} select={select} />
+          <Legend shows={shows} />
         </section>
-        <section class="card" aria-label="Logs">
-          <GroupLogs group={run.group} />
-          <Clients run={run} />
-          <Verdict run={run} />
-        </section>
-        <NodeControls run={run} act={act} selected={selected} select={select} />
-        <Messages run={run} act={act} pause={() => setPlaying(false)} />
-        <details class="card trace">
-          <summary>{run.plan.atMs === null ? "Every message of this step" : "The latest messages"}</summary>
-          <pre tabIndex={0}>{run.lines.join("\n") || "None. Heartbeats are left out."}</pre>
-        </details>
-        <Glossary />
+        {shows("log") && (
+          <section class="card record" aria-label="Logs">
+            <GroupLogs scene={scene} shows={shows} selected={choice} />
+            {shows("consensus") && <Verdict scene={scene} />}
+            {shows("commit") && <Clients scene={scene} />}
+          </section>
+        )}
+        {shows("consensus") && (
+          <>
+            <NodeControls run={run} act={act} selected={selected} select={select} />
+            <Messages run={run} act={act} pause={() => setPlaying(false)} />
+            <details class="card trace">
+              <summary>{run.plan.atMs === null ? "Every message of this step" : "The latest messages"}</summary>
+              <pre tabIndex={0}>{run.lines.join("\n") || "None. Heartbeats are left out."}</pre>
+            </details>
+          </>
+        )}
+        <Glossary isOpen={shows("consensus")} />
       </main>
     </>
   );
@@ -115,14 +121,14 @@ function Choices({ stories, playback, jump }: PartOptions): VNode {
     if (plan.atMs !== null || !stories.includes(story)) show(run.with(`break-rule ${name}`));
     else if (home === undefined || home === story) jump({ ...plan, isBroken: home === story, actions: [] });
     else {
-      const notice = `The story has changed to “${home.title}”, which needs this rule. ${ruleHint}`;
+      const notice = `The story has changed to “${home.title}”, which needs this rule.`;
       jump({ ...startOf(home.id), isBroken: true }, notice);
     }
   };
   return (
     <>
       <label>
-        Story{" "}
+        <span>Story</span>
         <select value={story.id} onChange={({ currentTarget }) => choose(currentTarget.value)}>
           {withFreePlay(stories, 1).map(({ id, title }) => (
             <option key={id} value={id}>
@@ -132,13 +138,13 @@ function Choices({ stories, playback, jump }: PartOptions): VNode {
         </select>
       </label>
       <label>
-        Break a rule{" "}
+        <span>Break a rule</span>
         <select
           class={run.group.brokenRule === null ? "" : "broken"}
           value={run.group.brokenRule ?? "none"}
           onChange={({ currentTarget }) => breakRule(currentTarget.value)}
         >
-          <option value="none">None: keep all rules</option>
+          <option value="none">Keep all rules</option>
           {Object.entries(ruleNames).map(([rule, name]) => (
             <option key={rule} value={rule}>
               {name}
@@ -150,8 +156,31 @@ function Choices({ stories, playback, jump }: PartOptions): VNode {
   );
 }
 
+function Chapters({ playback: { run }, jump }: PartOptions): VNode | null {
+  const { plan, story } = run;
+  const current = story.steps[plan.step]?.chapter ?? "";
+  if (current === "" || plan.atMs !== null) return null;
+  return (
+    <nav class="chapters" aria-label="Chapters">
+      {story.steps.map(
+        ({ chapter }, step) =>
+          chapter !== story.steps[step - 1]?.chapter && (
+            <button
+              key={chapter}
+              type="button"
+              aria-current={chapter === current}
+              onClick={() => jump({ ...plan, step, actions: [] })}
+            >
+              {chapter}
+            </button>
+          ),
+      )}
+    </nav>
+  );
+}
+
 function Transport({ stories, playback, jump }: PartOptions): VNode {
-  const { run, isPlaying, speed, setPlaying, setSpeed } = playback;
+  const { run, isPlaying, speed, replay, setPlaying, setSpeed } = playback;
   const { plan, story } = run;
   const { atMs, step } = plan;
   const hasSteps = story.steps.length > 1;
@@ -160,7 +189,7 @@ function Transport({ stories, playback, jump }: PartOptions): VNode {
   const reachedMs = useRef(0);
   reachedMs.current = atMs === null ? 0 : Math.max(reachedMs.current, atMs, plan.actions.at(-1)?.atMs ?? 0);
   const slide = (to: number): void => jump(isTold ? { ...plan, step: to, actions: [] } : { ...plan, atMs: to });
-  const position = isTold ? `Step ${step + 1} of ${story.steps.length}` : `${((atMs ?? 0) / 1000).toFixed(1)} s`;
+  const position = isTold ? `${step + 1} of ${story.steps.length}` : `${((atMs ?? 0) / 1000).toFixed(1)} s`;
   const isAtEnd = isTold && run.next === null;
   const following = stories[stories.indexOf(story) + 1];
   const row = useRef<HTMLDivElement>(null);
@@ -170,7 +199,7 @@ function Transport({ stories, playback, jump }: PartOptions): VNode {
     jump(to);
   };
   return (
-    <div class="row" ref={row}>
+    <div class="row transport" ref={row}>
       <Button press={() => jump(run.previous)} isOff={run.previous === null}>
         Back
       </Button>
@@ -187,6 +216,11 @@ function Transport({ stories, playback, jump }: PartOptions): VNode {
         onInput={({ currentTarget }) => slide(currentTarget.valueAsNumber)}
       />
       <span class="position">{position}</span>
+      {isTold && (
+        <Button press={replay} isOff={(run.film?.durationMs ?? 0) === 0}>
+          Replay
+        </Button>
+      )}
       {isAtEnd && story.rule !== null && !plan.isBroken && (
         <Button press={() => leave({ ...startOf(story.id), isBroken: true })} isMain>
           Again, but {ruleNames[story.rule].toLowerCase()}
@@ -195,10 +229,10 @@ function Transport({ stories, playback, jump }: PartOptions): VNode {
       {isAtEnd && following !== undefined && <Button press={() => leave(startOf(following.id))}>Next story</Button>}
       {hasSteps && !isTold && <Button press={() => leave({ ...plan, atMs: null })}>Return to the story</Button>}
       <Button press={() => setPlaying(!isPlaying)} isMain={!isTold}>
-        {isPlaying ? "Pause" : isTold ? "Run freely from here" : "Play"}
+        {isPlaying ? "Pause" : isTold ? "Run freely" : "Play"}
       </Button>
       <label>
-        Speed{" "}
+        <span>Speed</span>{" "}
         <select value={speed} onChange={({ currentTarget }) => setSpeed(Number(currentTarget.value))}>
           {speeds.map((one) => (
             <option key={one} value={one}>

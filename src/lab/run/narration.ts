@@ -2,6 +2,7 @@
 
 import type { ProposalRefusal } from "../../raft/core.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import type { RequestVote } from "../../raft/message.ts";
 import type { BrokenRule } from "../engine/broken-rules.ts";
 import { wordsOf } from "../engine/commands.ts";
 import type { Look } from "../engine/scenario-group.ts";
@@ -35,6 +36,28 @@ export function changeSentence(id: NodeId, before: Look, after: Look): string | 
     : `${commits}, although that entry is of an earlier term, which only the broken rule allows.`;
 }
 
+/**
+ * Says why a node has not granted a vote or a pre-vote.
+ *
+ * @param isIgnored whether it has sent no reply at all
+ */
+export function refusedVoteSentence(
+  request: RequestVote,
+  voter: Look,
+  isUpToDate: boolean,
+  isIgnored: boolean,
+): string {
+  const { from, to, term, preVote } = request;
+  const refuses = `${to} ${isIgnored ? "ignores" : "refuses"} the request of ${from} for a ${preVote ? "pre-vote" : "vote"}`;
+  const hasLeader = voter.leader === to ? "it is the leader itself" : `it still follows ${voter.leader}`;
+  if (term < voter.term) return `${refuses}, because it is in the later term ${voter.term}.`;
+  if (term === voter.term && voter.vote !== null && voter.vote !== from) {
+    return `${refuses}, because it has voted for ${voter.vote === to ? "itself" : voter.vote} in term ${term}.`;
+  }
+  if (!isUpToDate && !isIgnored) return `${refuses}, because its own log is more up to date.`;
+  return voter.leader === null ? `${refuses}.` : `${refuses}, because ${hasLeader}.`;
+}
+
 /** @param asked the node to which the client has turned */
 export function writeSentence(leader: NodeId, asked: NodeId, text: string): string {
   const appends = `${leader}, which appends it to its log and sends it to the others.`;
@@ -45,17 +68,28 @@ export function writeSentence(leader: NodeId, asked: NodeId, text: string): stri
 export function refusalSentence(id: NodeId, what: string, reason: ProposalRefusal): string {
   if (reason === "not_leader") return `${id} refuses ${what}, because it neither leads nor knows a running leader.`;
   if (reason === "change_pending") return `${id} refuses ${what}, because another change of members is under way.`;
+  if (reason === "no_voters") return `${id} refuses ${what}, because a group needs a voter.`;
   return `${id} refuses ${what}: ${reason}.`;
 }
 
-const challenges: Readonly<Record<string, string>> = {
+const ruleSentences: Readonly<Record<string, string>> = {
   none: "All nodes keep all rules again.",
+  "count-replicas": "Leaders now commit entries of earlier terms by counting their copies.",
+  "outdated-log": "Voters now ignore the logs.",
+  "forget-vote": "A node now restarts without its vote.",
+  "local-read": "Leaders now answer reads without asking a majority.",
+};
+
+/** How to see the harm of each broken rule, in a group that has a leader. */
+export const hints: Readonly<Record<BrokenRule, string>> = {
   "count-replicas":
-    "Leaders now commit entries of earlier terms by counting; the harm takes three changes of leader, as in figure 8 (d).",
+    "The harm takes three changes of leader in an exact order. Open the story “Figure 8 (d)”, choose this rule there, and step to its end.",
   "outdated-log":
-    "Voters now ignore the logs: cut off a follower, write, crash the leader, heal the links, and time that follower out.",
+    "Switch pre-vote and check-quorum off. Cut a follower from all, write at the leader, and wait for the commit. Pause, crash the leader, heal all links, time that follower out, and play.",
   "forget-vote":
-    "A node now restarts without its vote: let two nodes time out, and restart a voter between their requests.",
+    "Switch pre-vote and check-quorum off. Pause, and time out two followers. Deliver the request of one to the leader, crash and restart that voter, and play.",
+  "local-read":
+    "Switch check-quorum off. Cut the leader from all, and wait for a second leader. Write there, wait for the commit, and read at the first leader.",
 };
 
 /** Says what the visitor has done. If a node reacts at once, its sentence replaces this one. */
@@ -67,7 +101,11 @@ export function actionSentence(command: string, broken: BrokenRule | null): stri
     campaign: `${first} is told that its election timer has run out.`,
     crash: `${first} crashes, and keeps only what is on its disk.`,
     restart: `${first} restarts from its disk as a follower${broken === "forget-vote" ? ", but has forgotten its vote" : ""}.`,
-    read: `A client reads at ${first}, and gets its answer once a majority has confirmed that the leader still leads.`,
+    read:
+      broken === "local-read"
+        ? `A client reads at ${first}, and with the rule broken a leader answers its own clients without asking a majority.`
+        : `A client reads at ${first}, and gets its answer once a majority has confirmed that the leader still leads.`,
+    "remove-member": `${second} is to leave the group, and counts as a member until that change is committed and applied.`,
     "add-member": `${second} is to join as a learner, which gets the log but has no vote until it has caught up.`,
     compact: `${first} deletes its entries up to index ${second}, and keeps the state that they have produced.`,
     cut: `All messages between ${first} and ${others} are lost from now on.`,
@@ -78,7 +116,7 @@ export function actionSentence(command: string, broken: BrokenRule | null): stri
     delay: "The message will arrive late, so later ones may overtake it.",
     "pre-vote": `Pre-vote is ${first} from now on.`,
     "check-quorum": `Check-quorum is ${first} from now on.`,
-    "break-rule": challenges[first] ?? "",
+    "break-rule": ruleSentences[first] ?? "",
   };
   return sentences[name] ?? "";
 }

@@ -40,7 +40,7 @@ export function withFreePlay(stories: readonly Story[], seed: number): readonly 
 
 /** Returns the part of the page's address behind `#`. */
 export function linkOf({ story, seed, isBroken, step, atMs, actions }: Plan): string {
-  const fields = new URLSearchParams({ v: packageVersion, story, step: String(step + 1) });
+  const fields = new URLSearchParams({ v: packageVersion, story, scene: String(step + 1) });
   if (seed !== 1) fields.set("seed", String(seed));
   if (isBroken) fields.set("broken", "1");
   if (atMs !== null) fields.set("at", String(atMs));
@@ -51,7 +51,7 @@ export function linkOf({ story, seed, isBroken, step, atMs, actions }: Plan): st
 /** A link is text from elsewhere, so it may hold only what the page's controls can do. */
 const actionForms = [
   /^(?:campaign|crash|restart|read) \w{1,3}$/,
-  /^(?:propose|add-member) \w{1,3} \w{1,4}$/,
+  /^(?:propose|add-member|remove-member) \w{1,3} \w{1,4}$/,
   /^compact \w{1,3} \d+$/,
   /^(?:cut|mend)(?: \w{1,3})+$/,
   /^heal$/,
@@ -62,7 +62,7 @@ const actionForms = [
 ];
 
 /** Reads a link, and returns the release that has written it too. Throws an `Error` that names what is wrong. */
-export function planOf(link: string): { readonly plan: Plan; readonly version: string } {
+export function planOf(stories: readonly Story[], link: string): { readonly plan: Plan; readonly version: string } {
   const fields = new URLSearchParams(link);
   const actions = (fields.get("do")?.split(".") ?? []).map(actionOf);
   if (actions.length > limits.actions) throw new Error(`it has more than ${limits.actions} actions`);
@@ -74,11 +74,19 @@ export function planOf(link: string): { readonly plan: Plan; readonly version: s
     story: fields.get("story") ?? "",
     seed: wholeNumber("seed", fields.get("seed") ?? "1", 2 ** 32),
     isBroken: fields.get("broken") === "1",
-    step: wholeNumber("step", fields.get("step") ?? "1", 1000) - 1,
+    step: stepOf(stories, fields) - 1,
     atMs: at === null ? null : wholeNumber("time", at, limits.runMs),
     actions,
   };
   return { plan, version: fields.get("v") ?? packageVersion };
+}
+
+/** A link has the number of its step in `scene`. Those of release 0.7.0 have `step`, which counts that release's longer steps. */
+function stepOf(stories: readonly Story[], fields: URLSearchParams): number {
+  const former = fields.get("step");
+  if (former === null) return wholeNumber("step", fields.get("scene") ?? "1", 1000);
+  const step = wholeNumber("step", former, 1000);
+  return stories.find(({ id }) => id === fields.get("story"))?.formerSteps[step - 1] ?? step;
 }
 
 function actionOf(text: string): Action {

@@ -6,9 +6,13 @@ import { commandText } from "../engine/wording.ts";
 
 export interface ClientRequest {
   readonly name: string;
-  /** `lost` is a write that was committed, and that the newest leader lacks. */
-  state: "waiting" | "done" | "failed" | "lost";
+  /** The node that has the request. */
+  readonly node: NodeId;
+  /** `lost` is a write that was committed, and that the newest leader lacks. `stale` is a read that misses such a write. */
+  state: "waiting" | "done" | "refused" | "failed" | "lost" | "stale";
   text: string;
+  /** The reply of that node, in a word; null if it has sent none. */
+  answer: string | null;
 }
 
 interface Write extends ClientRequest {
@@ -19,8 +23,11 @@ interface Write extends ClientRequest {
 }
 
 interface Read extends ClientRequest {
-  readonly node: NodeId;
   readonly context: number;
+  /** The node's role, term and leader at the start. If one changes, the core drops the read. */
+  readonly standing: string;
+  /** The index of the last write that was committed before the read began. */
+  readonly newestIndex: number;
 }
 
 export class Requests {
@@ -28,9 +35,18 @@ export class Requests {
   private readonly writes: Write[] = [];
   private reads: Read[] = [];
 
-  write(data: string, index: number): void {
+  write(node: NodeId, data: string, index: number): void {
     const text = "is not committed, so its client has no answer";
-    const write: Write = { name: `Write ${data}`, state: "waiting", text, data, index, commitTerm: null };
+    const write: Write = {
+      name: `Write ${data}`,
+      node,
+      state: "waiting",
+      text,
+      answer: null,
+      data,
+      index,
+      commitTerm: null,
+    };
     this.writes.push(write);
     this.all.push(write);
   }
@@ -40,8 +56,23 @@ export class Requests {
     return `w${this.writes.filter(({ data }) => data.startsWith("w")).length + 1}`;
   }
 
-  read(node: NodeId, context: number): void {
-    const read: Read = { name: `Read at ${node}`, state: "waiting", text: "has no answer", node, context };
+  refuse(node: NodeId, name: string): void {
+    this.all.push({ name, node, state: "refused", text: `is refused by ${node}`, answer: "no" });
+  }
+
+  read(group: ScenarioGroup, node: NodeId, context: number): void {
+    const committed = this.writes.filter(({ commitTerm }) => commitTerm !== null);
+    const newestIndex = Math.max(0, ...committed.map(({ index }) => index));
+    const read: Read = {
+      name: `Read at ${node}`,
+      node,
+      state: "waiting",
+      text: "has no answer",
+      answer: null,
+      context,
+      standing: standingOf(group, node),
+      newestIndex,
+    };
     this.reads.push(read);
     this.all.push(read);
   }
@@ -54,17 +85,23 @@ export class Requests {
       if (write.commitTerm !== null || applied === undefined) continue;
       if (holds(applied, write)) {
         write.commitTerm = raft.term;
+        if (id === write.node) write.answer = "ok";
         set(write, "done", `committed at index ${write.index}`);
       } else {
         set(write, "failed", "can no longer be committed, and its client was never told that it was");
       }
     }
     for (const read of this.reads) {
-      if (read.node !== id || !reads.some(({ context }) => context === read.context)) continue;
-      const last = disk.applied.map(commandText).findLast((text) => text !== "");
-      set(read, "done", last === undefined ? "sees no write" : `sees the writes up to ${last}`);
+      if (read.node !== id) continue;
+      if (reads.some(({ context }) => context === read.context)) {
+        read.answer = valueOf(disk.applied) ?? "nothing";
+        if (disk.applied.length >= read.newestIndex) set(read, "done", `returns ${read.answer}`);
+        else set(read, "stale", `returns ${read.answer}, although a later write was already committed`);
+      } else if (standingOf(group, id) !== read.standing) {
+        set(read, "failed", "is dropped without an answer, so its client has to try again");
+      }
     }
-    this.reads = this.reads.filter(({ state }) => state === "waiting");
+    this.reads = this.reads.filter(({ answer }) => answer === null);
   }
 
   /** Marks the committed writes that no leader of the newest term has. */
@@ -79,6 +116,17 @@ export class Requests {
       set(write, "lost", `lost: it was committed, but ${newest[0]?.id ?? ""} has led without it`);
     }
   }
+}
+
+/** The state machine of the laboratory is one value, which each write replaces. */
+export function valueOf(applied: readonly Entry[]): string | null {
+  const last = applied.findLast((entry) => commandText(entry) !== "");
+  return last === undefined ? null : commandText(last);
+}
+
+function standingOf(group: ScenarioGroup, id: NodeId): string {
+  const { role, term, leader } = group.raft(id);
+  return `${role} ${term} ${leader}`;
 }
 
 function holds(entry: Entry | undefined, { data }: Write): boolean {

@@ -4,27 +4,35 @@
  * The state is a function of the plan alone. A run can only go forward, so going back starts a new one.
  */
 
+import { Candidate } from "../../raft/candidate.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Message } from "../../raft/message.ts";
+import type { Message, RequestVote } from "../../raft/message.ts";
 import type { Violation } from "../checks/violation.ts";
 import { perform, wordsOf } from "../engine/commands.ts";
 import { type Audience, type Look, ScenarioGroup } from "../engine/scenario-group.ts";
 import { Trace } from "../engine/trace.ts";
 import { messageText } from "../engine/wording.ts";
-import { actionSentence, changeSentence, refusalSentence, writeSentence } from "./narration.ts";
+import { Film } from "./film.ts";
+import { actionSentence, changeSentence, refusalSentence, refusedVoteSentence, writeSentence } from "./narration.ts";
 import { type Action, limits, type Plan, withFreePlay } from "./plan.ts";
 import { Requests } from "./requests.ts";
-import type { Story } from "./story.ts";
+import { groupScene, type Scene } from "./scene.ts";
+import { newWordsOf, type Story } from "./story.ts";
 
 const keptLines = 60;
 /** How long the picture marks a lost message once time runs. */
 const lossShownMs = 600;
+/** The film rests after these commands, because they change the picture without a message. */
+const suddenCommands = new Set(["crash", "restart", "campaign", "partition", "heal"]);
+const suddenRestMs = 500;
 
 export class Run implements Audience {
   readonly story: Story;
   readonly group: ScenarioGroup = new ScenarioGroup(this);
-  readonly requests = new Requests();
+  requests = new Requests();
+  /** The events of the last step; null for the first step, and after a takeover. */
+  film: Film | null = null;
   /** The first violation of each property. */
   readonly violations: Violation[] = [];
   plan: Plan;
@@ -36,6 +44,9 @@ export class Run implements Audience {
   private losses: { readonly message: Message; readonly atMs: number }[] = [];
   /** The command that is being performed. */
   private command = "";
+  /** The message that a node is handling. */
+  private arriving: Message | null = null;
+  private readonly campaigns = new Map<NodeId, Candidate>();
   private readonly trace = new Trace();
   private readonly takeoverMs: number;
   private readonly performed: Action[] = [];
@@ -51,8 +62,9 @@ export class Run implements Audience {
     this.story = story;
     this.plan = { ...plan, atMs: null };
     this.group.brokenRule = plan.isBroken ? story.rule : null;
-    for (const { commands } of story.steps.slice(0, plan.step + 1)) {
+    for (const [at, { commands }] of story.steps.slice(0, plan.step + 1).entries()) {
       this.losses = [];
+      if (at === plan.step && at > 0 && plan.atMs === null) this.film = new Film(this.scene);
       for (const { command, input } of commands) if (command !== null) this.perform(command, input.join(" "));
       this.lines = this.trace.take();
     }
@@ -95,6 +107,23 @@ export class Run implements Audience {
     return { ...this.plan, atMs, actions: [...this.performed, { atMs, command }] };
   }
 
+  get scene(): Scene {
+    return {
+      ...groupScene(this.group, this.campaigns),
+      losses: this.lostMessages,
+      requests: this.requests.all.map((request) => ({ ...request })),
+      violations: [...this.violations],
+    };
+  }
+
+  /** Whether the picture may show the thing with this name. A lesson has to introduce it first. */
+  readonly shows = (word: string): boolean => {
+    const { story, plan } = this;
+    if (!story.isLesson || plan.atMs !== null) return true;
+    const known = story.steps.slice(0, plan.step + 1).flatMap(({ caption }) => newWordsOf(caption));
+    return known.some((one) => one.startsWith(word));
+  };
+
   /** The messages that were lost in the last step of the story, or a moment ago. */
   get lostMessages(): readonly Message[] {
     const isShown = (atMs: number): boolean => this.plan.atMs === null || this.group.nowMs - atMs < lossShownMs;
@@ -104,6 +133,7 @@ export class Run implements Audience {
   delivered(message: Message): void {
     if (!isHeartbeat(message)) this.trace.delivered(message);
     this.lastMessage = messageText(message);
+    this.arriving = message;
   }
 
   lost(message: Message, reason: string): void {
@@ -111,30 +141,53 @@ export class Run implements Audience {
     this.lastMessage = `${messageText(message)} (lost: ${reason})`;
     this.eventTimes.add(this.group.nowMs);
     this.losses = [...this.losses.slice(-keptLines), { message, atMs: this.group.nowMs }];
+    this.film?.add(this.scene, message);
   }
 
   changed(id: NodeId, before: Look, after: Look): void {
     this.trace.changed(id, before, after);
     this.eventTimes.add(this.group.nowMs);
-    this.sentence = changeSentence(id, before, after) ?? this.sentence;
+    const { arriving } = this;
+    this.arriving = null;
+    const { current } = this.group.raft(id);
+    if (current instanceof Candidate) this.campaigns.set(id, current);
+    // A restart turns any role into a follower, which is no decision of the node.
+    const change = this.command.startsWith("restart") ? null : changeSentence(id, before, after);
+    const refusal = arriving?.type === "requestVote" ? this.refusalOf(arriving, after) : null;
+    this.sentence = [refusal, change].filter((one) => one !== null).join(" ") || this.sentence;
     this.requests.update(this.group, id);
     if (after.role === "leader" && before.role !== "leader") this.requests.findLosses(this.group);
+    this.film?.add(this.scene, arriving);
   }
 
   proposed(id: NodeId, text: string, proposal: Proposal): void {
     this.trace.proposed(id, text, proposal);
-    if (proposal.accepted) this.requests.write(text, proposal.index);
+    if (proposal.accepted) this.requests.write(id, text, proposal.index);
+    else if (this.command.startsWith("propose ")) this.requests.refuse(id, `Write ${text}`);
     const [asked = id] = wordsOf(this.command).plain;
     this.sentence = proposal.accepted ? writeSentence(id, asked, text) : refusalSentence(id, text, proposal.reason);
   }
 
   readStarted(id: NodeId, context: number | null): void {
     if (context === null) this.sentence = `${id} refuses the read, because it knows no leader.`;
-    else this.requests.read(id, context);
+    else this.requests.read(this.group, id, context);
   }
 
   violated(violation: Violation): void {
     if (this.violations.every(({ rule }) => rule !== violation.rule)) this.violations.push(violation);
+  }
+
+  /** Returns a sentence if the node has not granted the request that it has just handled. */
+  private refusalOf(request: RequestVote, voter: Look): string | null {
+    const reply = this.group.flights
+      .map(({ message }) => message)
+      .filter((message) => message.type === "voteReply")
+      .findLast(
+        ({ from, to, requestId }) => from === request.to && to === request.from && requestId === request.requestId,
+      );
+    if (reply?.granted === true) return null;
+    const isUpToDate = this.group.raft(request.to).log.isUpToDate(request.lastLogIndex, request.lastLogTerm);
+    return refusedVoteSentence(request, voter, isUpToDate, reply === undefined);
   }
 
   private isContinuedBy({ story, seed, isBroken, step, atMs, actions }: Plan): boolean {
@@ -149,6 +202,7 @@ export class Run implements Audience {
     if (this.plan.atMs === null && atMs !== null) this.sentence = "From here on the nodes follow their own timers.";
     this.plan = plan;
     if (atMs === null) return;
+    this.film = null;
     for (const action of plan.actions.slice(this.performed.length)) {
       if (action.atMs > atMs) break;
       this.runUntil(action.atMs);
@@ -166,10 +220,17 @@ export class Run implements Audience {
 
   private perform(command: string, input?: string): void {
     this.command = command;
+    const { name, plain } = wordsOf(command);
+    const [node = "", value = ""] = plain;
+    if (name === "start-over") this.requests = new Requests();
+    if (name === "propose" || name === "read") this.film?.request(node, name === "read" ? "read" : `write ${value}`);
     perform(this.group, command, input);
+    this.command = "";
     if (this.group.ids.length > limits.nodes) throw new Error(`a group has at most ${limits.nodes} nodes here`);
     this.eventTimes.add(this.group.nowMs);
     this.requests.findLosses(this.group);
+    if (this.group.ids.length > 0) this.film?.add(this.scene, null);
+    if (suddenCommands.has(name)) this.film?.wait(suddenRestMs);
   }
 }
 

@@ -4,7 +4,9 @@ import { type BrokenRule, brokenRuleOf } from "../engine/broken-rules.ts";
 import { type Paragraph, paragraphsOf, titleOf } from "../engine/scenario-file.ts";
 
 export interface Step {
-  /** One sentence on what happens and why. */
+  /** The heading of the part of the story to which the step belongs; empty if it has no parts. */
+  readonly chapter: string;
+  /** One sentence on what happens and why. A word that it introduces stands between asterisks. */
   readonly caption: string;
   /** Replaces the caption if the story's rule is broken; null if the step is the same then. */
   readonly brokenCaption: string | null;
@@ -14,24 +16,45 @@ export interface Step {
 export interface Story {
   readonly id: string;
   readonly title: string;
-  /** The rule without which this story loses a committed write. */
+  /** The rule without which this story loses a committed write or returns an old value. */
   readonly rule: BrokenRule | null;
+  /** Whether the picture shows each thing only once a caption has introduced its word. */
+  readonly isLesson: boolean;
+  /** For each step that the story had in release 0.7.0, the number of the step that ends in the same state. */
+  readonly formerSteps: readonly number[];
   readonly steps: readonly Step[];
 }
 
 /** A step begins at each comment. The number at the start of the file's name gives only the order of the stories. */
 export function storyOf(fileName: string, text: string): Story {
   const [header, ...paragraphs] = paragraphsOf(text);
-  const rule = /^# Rule: (.*)$/m.exec(header?.comments.join("\n") ?? "")?.[1];
+  const heading = header?.comments.join("\n") ?? "";
+  const rule = /^# Rule: (.*)$/m.exec(heading)?.[1];
+  const formerSteps = /^# Former steps: (.*)$/m.exec(heading)?.[1]?.split(" ").map(Number) ?? [];
   const steps: Step[] = [];
   for (const paragraph of paragraphs) {
-    const comment = paragraph.comments.map((line) => line.slice("# ".length)).join(" ");
+    const lines = (mark: string): string[] =>
+      paragraph.comments.filter((line) => line.startsWith(mark)).map((line) => line.slice(mark.length));
+    const chapter = lines("## ")[0] ?? steps.at(-1)?.chapter ?? "";
+    const comment = lines("# ").join(" ");
     const [caption = "", brokenCaption = null] = comment.split(" Broken: ");
-    if (caption !== "") steps.push({ caption, brokenCaption, commands: [] });
+    if (caption !== "") steps.push({ chapter, caption, brokenCaption, commands: [] });
     steps.at(-1)?.commands.push(paragraph);
   }
   const id = fileName.replaceAll(/^\d+-|\.txt$/g, "");
-  return { id, title: titleOf(text).trim(), rule: rule === undefined ? null : brokenRuleOf(rule), steps };
+  return {
+    id,
+    title: titleOf(text).trim(),
+    rule: rule === undefined ? null : brokenRuleOf(rule),
+    isLesson: /^# Lesson$/m.test(heading),
+    formerSteps,
+    steps,
+  };
+}
+
+/** Returns the words that a caption introduces. */
+export function newWordsOf(caption: string): readonly string[] {
+  return caption.split("*").filter((_, at) => at % 2 === 1);
 }
 
 /** Returns a story of one step, which starts a new group with the settings of a deployment. */

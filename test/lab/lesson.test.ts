@@ -1,0 +1,55 @@
+/** Tests that the first lesson can be read without knowing Raft, and that its claims match the nodes. */
+
+import { expect, test } from "vitest";
+import { startOf } from "../../src/lab/run/plan.ts";
+import { Run } from "../../src/lab/run/run.ts";
+import { newWordsOf } from "../../src/lab/run/story.ts";
+import { stories, stepOf } from "./stories.ts";
+
+const [lesson] = stories;
+
+/** Words that need no introduction. A term of Raft or of distributed systems does not belong here. */
+const everyday = new Set(
+  `a acts added adds again agree all alone always an and are as asks at back be because becomes begins behind below
+  big both but by called can choose comes computer confirmed confirms copies copy could cuts dashed did do does
+  down each empty ends even every far first for from get gets give got has hears how if in is it its itself keep
+  keeps lacks later length letting list lost luck make message messages missed must needs network never new next
+  no nothing now number numbered of off ok on one only opens or order other others out outer own per period
+  promise random reach reaches refuses regular replace replies restart restarts ring runs sees send share shows
+  single so solves sometimes start starts still stores story survived that the theirs then this three to too turn
+  two usually value waits was we when whenever where which while whose will winner with without your`.split(/\s+/),
+);
+
+const wordsOf = (text: string): string[] =>
+  text
+    .toLowerCase()
+    .replaceAll(/'s\b|\bs\d\b/g, "")
+    .match(/[a-z][a-z-]*/g) ?? [];
+const stemOf = (word: string): string => word.replace(/(?:ies|y|ted|ed|es|e|s)$/, "");
+
+test("the page opens with the lesson, which uses no word before it has introduced it", () => {
+  const known = new Set<string>();
+  const unknown = lesson!.steps.flatMap(({ caption }) => {
+    for (const word of newWordsOf(caption).flatMap(wordsOf)) known.add(stemOf(word));
+    return wordsOf(caption).filter((word) => !everyday.has(word) && !known.has(stemOf(word)));
+  });
+  expect(lesson!.isLesson).toBe(true);
+  expect(unknown).toEqual([]);
+  expect(lesson!.steps.map(({ caption }) => caption).join(" ")).not.toMatch(/pre-vote/i);
+});
+
+test.each([
+  ["gets the 5 back", "S1 leader 5", "ok 5"],
+  ["out of reach", "S1 down 5", "ok 5 -"],
+  ["becomes a *candidate*", "S1 candidate -, S2 follower -, S3 follower -", ""],
+  ["is called *replication*", "S1 leader -, S2 follower -, S3 follower -", "-"],
+  ["it is *committed*", "S1 leader 5, S2 follower -, S3 follower -", "ok"],
+  ["S2 refuses its vote", "S1 down 5, S2 follower 5, S3 candidate -", "ok"],
+  ["the 5 has survived", "S1 down 5, S2 leader 5, S3 follower 5", "ok"],
+  ["still acts as a leader", "S1 leader 9, S2 leader 5, S3 follower 9", "ok - ok"],
+  ["*consensus*", "S1 leader 9, S2 follower 9, S3 follower 9", "ok - ok"],
+])("where the lesson says “%s”, the nodes are %s", (words, nodes, answers) => {
+  const { scene } = new Run(stories, { ...startOf("lesson"), step: stepOf("lesson", words) });
+  expect(scene.nodes.map(({ id, state, value }) => `${id} ${state} ${value ?? "-"}`).join(", ")).toBe(nodes);
+  expect(scene.requests.map(({ answer }) => answer ?? "-").join(" ")).toBe(answers);
+});
