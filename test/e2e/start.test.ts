@@ -147,7 +147,7 @@ describe("a cluster", () => {
         await page.goto(`${address}/#/${view}`);
         await page.getByRole("link", { name: "The laboratory" }).click();
         await page.waitForURL(({ origin, pathname }) => origin + pathname === printed);
-        await page.locator("table.logs").waitFor();
+        await page.locator(".ring .node").waitFor();
       }
       expect(violations).toEqual([]);
     },
