@@ -57,3 +57,13 @@ describe.each(Object.keys(settings))("as with a plain object, with the %s settin
     }
   });
 });
+
+test.each([900, 1100, 3000, 4700, 9000])(
+  "databaseSize of a table without rowids is near a plain object's, with rows of %i bytes",
+  async (bytes) => {
+    const body = JSON.stringify({ way: "size", sample: [String(bytes), []], name: `size ${bytes}` });
+    const response = await fetch(await miniflare.unsafeGetDirectURL("recent"), { method: "POST", body });
+    const [plain, wrapped] = (await response.json()) as [number, number];
+    expect(Math.abs(wrapped / plain - 1)).toBeLessThan(0.2);
+  },
+);

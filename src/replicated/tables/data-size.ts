@@ -15,11 +15,14 @@ import { valuesTable } from "./stored-values.ts";
 const pageBytes = 4096;
 /** The pointer, the lengths and the rowid of a usual row. */
 const cellBytes = 6;
+/** In an index, a longer row keeps only a part in its page, and the rest takes whole pages (SQLite's file format, section 1.6). */
+const indexCell = { minBytes: 489, maxBytes: 1002 };
 /** Up to so many rows are measured each time. */
 const fewRows = 1000;
 /** More rows are measured again when this share of them or of their bytes may have changed. So a loop that trims takes linear time. */
 const tolerance = 1 / 100;
 
+type Tree = { readonly columns: readonly string[]; readonly isIndex: boolean };
 type Size = { readonly rows: number; readonly bytes: number };
 
 export class DataSize {
@@ -50,8 +53,8 @@ function measure(sql: Sql): Size {
   for (const entry of readSchema(sql)) {
     const { type, name } = entry;
     if (type !== "table" || isVirtual(entry) || (isOwnName(name) && name !== valuesTable)) continue;
-    for (const columns of treesOf(sql, name)) {
-      const { rows, bytes } = measureTree(sql, name, columns);
+    for (const tree of treesOf(sql, name)) {
+      const { rows, bytes } = measureTree(sql, name, tree);
       // A plain object creates its table of values at the first `put`.
       if (name === valuesTable && rows === 0) continue;
       total.rows += rows;
@@ -62,25 +65,32 @@ function measure(sql: Sql): Size {
 }
 
 /** Returns the stored columns of a table, and those of each index. A table without rowids is the index of its primary key. */
-function treesOf(sql: Sql, table: string): readonly (readonly string[])[] {
+function treesOf(sql: Sql, table: string): readonly Tree[] {
   const names = (source: string, owner: string): string[] =>
     Array.from(sql.exec<{ name: string }>(`SELECT name FROM ${source}`, owner), ({ name }) => name);
+  const keyOf = (index: string): string[] => names("pragma_index_xinfo(?) WHERE name IS NOT NULL", index);
   const indexes = names("sqlite_schema WHERE type = 'index' AND tbl_name = ?", table);
   return [
-    names("pragma_table_xinfo(?) WHERE hidden <> 2", table),
-    ...indexes.map((index) => names("pragma_index_xinfo(?) WHERE name IS NOT NULL", index)),
+    { columns: names("pragma_table_xinfo(?) WHERE hidden <> 2", table), isIndex: keyOf(table).length > 0 },
+    ...indexes.map((index) => ({ columns: keyOf(index), isIndex: true })),
   ];
 }
 
 /** `typeof` and `octet_length` read only the header of a row, however large its values are. */
-function measureTree(sql: Sql, table: string, columns: readonly string[]): Size {
+function measureTree(sql: Sql, table: string, { columns, isIndex }: Tree): Size {
   const values = columns.map(quoted).map(
     (column) => `CASE typeof(${column}) WHEN 'null' THEN 0 WHEN 'real' THEN 8
       WHEN 'integer' THEN octet_length(${column}) / 2 ELSE octet_length(${column}) END`,
   );
   const cell = joined([String(cellBytes + columns.length), ...values], "+");
   // A page holds only whole rows, unless a row is larger than the page. With `OFFSET`, SQLite computes each `cell` only once.
-  const select = `SELECT count(*) AS rows, total(ifnull(${pageBytes}.0 / (${pageBytes} / cell), cell)) AS bytes
+  const packed = (bytes: string): string => `ifnull(${pageBytes}.0 / (${pageBytes} / ${bytes}), ${bytes})`;
+  const spilled = `((cell - ${indexCell.maxBytes + 1}) / ${pageBytes} + 1) * ${pageBytes}`;
+  const long = `${spilled} + ${packed(`max(${indexCell.minBytes}, cell - ${spilled})`)}`;
+  const bytes = isIndex
+    ? `CASE WHEN cell > ${indexCell.maxBytes} THEN ${long} ELSE ${packed("cell")} END`
+    : packed("cell");
+  const select = `SELECT count(*) AS rows, total(${bytes}) AS bytes
     FROM (SELECT ${cell} AS cell FROM ${quoted(table)} LIMIT -1 OFFSET 0)`;
   return sql.exec<Size>(select).toArray()[0] as Size;
 }

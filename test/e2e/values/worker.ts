@@ -59,6 +59,13 @@ export class Plain extends DurableObject {
     return event === "" ? this.events : [String(this.events.push(event))];
   }
 
+  size(rowBytes: number): number {
+    const { sql } = this.ctx.storage;
+    sql.exec("CREATE TABLE notes (name TEXT PRIMARY KEY, body) WITHOUT ROWID");
+    for (let at = 0; at < 300; at += 1) sql.exec("INSERT INTO notes VALUES (?, ?)", at, "x".repeat(rowBytes));
+    return sql.databaseSize;
+  }
+
   /** Its end waits for another call. */
   tail(): ReadableStream {
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
@@ -101,6 +108,7 @@ const ways: Record<string, (stub: Loose, sample: Sample) => Promise<unknown>> = 
     const reply = await exchange((socket) => socket.close(4002), "close");
     return [data.constructor.name, code, reason, reply.code, await eventsOf(stub, 3)];
   },
+  size: (stub, [rowBytes]) => stub.size(Number(rowBytes)),
   async tail(stub) {
     const stream = await stub.tail();
     await stub.note("go");
