@@ -81,6 +81,10 @@ export const differences: readonly Difference[] = [
 
   // Since 0.8.0.
   {
+    failure: /^test\/e2e\/twins-callers\S+ > the refusal names .*: (?:a stream|a method of a returned target):/,
+    step: "only when all your Workers run 0.8.0",
+  },
+  {
     failure: /^test\/e2e\/held-sockets\S+ > .* can't be sent .*expected \[ 'failed', \{\} \]/,
     step: "Pass functions and `RpcTarget`s in calls of a wrapped class",
   },
