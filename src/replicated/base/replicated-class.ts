@@ -51,7 +51,7 @@ export interface Scope {
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
   /** Only a wrapped class has them. */
-  readonly commits?: { reached(): void; beginTransaction(): () => void } | undefined;
+  readonly commits?: { wrote(): void; reached(): void; beginTransaction(): () => void } | undefined;
   /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. `lastChanges` follow the writes that it keeps. */
   readonly abort: (error: Error, lastChanges?: readonly Change[]) => void;
   /** Call it with each error that a plain object would not throw. */

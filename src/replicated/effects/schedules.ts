@@ -112,7 +112,6 @@ export class Schedules implements Part {
   }
 
   setAlarm(atMs: number, clock: Clock): void {
-    if (!Number.isFinite(atMs)) throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
     this.deleteAlarm();
     this.insert(alarmId, atMs - clock.timeMs, alarmMethod, encodeValue([0], ""), clock);
   }

@@ -48,12 +48,26 @@ export function classStorage(
     return Promise.resolve(value);
   };
   const getAll = (keys: string[]): unknown => reading(keys).values.getAll(keys);
-  const put = (entries: ReturnType<typeof entriesOf>): void =>
+  const put = (entries: ReturnType<typeof entriesOf>): void => {
     writing(entries.map(([key]) => key))?.parts.values.put(entries);
+    present().commits?.wrote();
+  };
+  const remove = (key: string): boolean => {
+    const hadValue = writing([key])?.parts.values.delete(key) ?? false;
+    const { parts, commits } = present();
+    if (commits !== undefined && parts.values.exists) commits.wrote();
+    return hadValue;
+  };
+  /** A plain object writes its alarm only if the time changes. */
+  const writingAlarm = (timeMs: number | null): StorageScope | undefined => {
+    const { parts, commits } = present();
+    if (commits !== undefined && parts.schedules.alarmMs !== timeMs) commits.wrote();
+    return writing([null]);
+  };
   const kv = {
     get: (key: unknown) => reading([textOf(key)]).values.get(textOf(key)),
     put: (key: unknown, value: unknown) => put([[textOf(key), value]]),
-    delete: (key: unknown) => writing([textOf(key)])?.parts.values.delete(textOf(key)) ?? false,
+    delete: (key: unknown) => remove(textOf(key)),
     list: (options?: ListOptions) => {
       const [{ parts, updates }, range] = [present(), rangeOf(options)];
       updates?.listed(range.prefix);
@@ -76,10 +90,10 @@ export function classStorage(
       return promise(schedules.alarmMs ?? (present().instance?.isInAlarm === true ? null : schedules.unhandledAlarmMs));
     },
     setAlarm: (time: unknown) => {
-      if (typeof time !== "number" && !(time instanceof Date)) {
+      if ((typeof time !== "number" && !(time instanceof Date)) || !Number.isFinite(Number(time))) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
-      if (writing([null]) === undefined) return promise(undefined);
+      if (writingAlarm(Number(time)) === undefined) return promise(undefined);
       const { parts, clock } = present();
       if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");
       return promise(parts.schedules.setAlarm(Number(time), clock));
@@ -90,7 +104,7 @@ export function classStorage(
       committed();
       return promise(undefined);
     },
-    deleteAlarm: () => promise(writing([null])?.parts.schedules.deleteAlarm()),
+    deleteAlarm: () => promise(writingAlarm(null)?.parts.schedules.deleteAlarm()),
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;

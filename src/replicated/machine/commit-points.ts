@@ -47,10 +47,15 @@ export class CommitPoints {
     this.last = { length };
   }
 
+  /** Call it where a plain object would have begun a transaction. */
+  wrote(): void {
+    this.sql.pragmas.isUncommitted = true;
+  }
+
   /** Returns the function that ends the transaction. No part of it is kept without the rest. */
   beginTransaction(): () => void {
     this.transactions += 1;
-    this.sql.pragmas.isUncommitted = true;
+    this.wrote();
     return () => void (this.transactions -= 1);
   }
 

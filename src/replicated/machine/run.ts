@@ -288,7 +288,7 @@ export class Run {
       if (life !== undefined) {
         if (life.failure !== null) throw life.failure.cause;
         const connection = sql.suspend(life.isBusy);
-        life.connection = { ...connection, defersKeys: isLazy && connection.defersKeys };
+        life.connection = { ...connection, pragmas: isLazy ? connection.pragmas : null };
       }
       sql.finish();
       if (this.options.sql.hasRedefined) keepRedefinedTables(this.host);
@@ -355,7 +355,6 @@ export class Run {
         if (this.refusal === error) this.commits?.abort(error, lastChanges);
       },
       mayWrite: () => {
-        sql.pragmas.isUncommitted = true;
         if (setup?.mode.skipsWrites !== true) return changes !== "nothing" || sql.refuseWrite();
         setup.skipped += 1;
         return false;

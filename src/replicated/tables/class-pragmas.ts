@@ -22,6 +22,12 @@ type Name = keyof typeof defaults;
 /** What the later calls of a wrapped class take over. */
 export type LastingPragmas = { [Kept in Exclude<Name, "defer_foreign_keys">]?: boolean };
 
+/** What each use of the storage in a lazy turn leaves to the next one. */
+export interface TurnPragmas {
+  readonly values: Readonly<typeof defaults>;
+  readonly isUncommitted: boolean;
+}
+
 /** A trigger ends a statement with this and the name of the parent, where the action of a foreign key would change a row. */
 const actionMark = "raft_action_for ";
 /** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
@@ -59,9 +65,7 @@ export class ClassPragmas {
   /** Begins a run of a wrapped class with the pragmas of its instance, and stores their changes there. */
   takeOver(lasting: LastingPragmas): void {
     this.lasting = lasting;
-    for (const [name, isOn] of Object.entries(lasting) as [Name, boolean][]) {
-      if (isOn !== defaults[name]) this.set(name, isOn);
-    }
+    this.setAll(lasting);
   }
 
   /** Call it for `deleteAll`, which gives a plain object a new connection. */
@@ -71,12 +75,13 @@ export class ClassPragmas {
     }
   }
 
-  get defersKeys(): boolean {
-    return this.values.defer_foreign_keys;
+  suspend(): TurnPragmas {
+    return { values: { ...this.values }, isUncommitted: this.isUncommitted };
   }
 
-  deferKeys(): void {
-    this.set("defer_foreign_keys", true);
+  resume({ values, isUncommitted }: TurnPragmas): void {
+    this.setAll(values);
+    this.isUncommitted = isUncommitted;
   }
 
   /** Call it if the first write after a commit has failed. A plain object begins no transaction for one that does not compile. */
@@ -131,6 +136,12 @@ export class ClassPragmas {
     this.set(name, isOn);
     const isIgnored = name === "foreign_keys" && !isOn && this.isUncommitted;
     if (this.lasting !== null && name !== "defer_foreign_keys" && !isIgnored) this.lasting[name] = isOn;
+  }
+
+  private setAll(values: LastingPragmas): void {
+    for (const [name, isOn] of Object.entries(values) as [Name, boolean][]) {
+      if (isOn !== this.values[name]) this.set(name, isOn);
+    }
   }
 
   private set(name: Name, isOn: boolean): void {

@@ -142,7 +142,7 @@ export class StoredValues {
     return hasEarlierValues(this.sql) ? earlierValuesTable : null;
   }
 
-  private get exists(): boolean {
+  get exists(): boolean {
     return hasTable(this.sql, valuesTable);
   }
 }

@@ -88,6 +88,7 @@ export class LazyTurn {
         [outcome.error, open.hasThrown] = [error, true];
       }
     });
+    if (this.life.connection?.pragmas?.isUncommitted === true) void Promise.resolve().then(() => this.mayHaveWaited());
     if ("error" in outcome) throw outcome.error;
     this.life.requireAlive();
     return outcome.value as Result;
@@ -117,7 +118,7 @@ export class LazyTurn {
     if (this.open === null) return;
     if (this.open.queue.length > 0) this.transact(this.open, [], () => undefined);
     this.open = null;
-    this.life.connection &&= { ...this.life.connection, defersKeys: false };
+    this.life.connection &&= { ...this.life.connection, pragmas: null };
   }
 
   /** Takes back the open turn, because no part of it may survive without the rest. */
@@ -127,6 +128,16 @@ export class LazyTurn {
     journal.truncate(kept.changes);
     held.splice(kept.held === undefined ? 0 : held.indexOf(kept.held) + 1);
     this.open = null;
+  }
+
+  /**
+   * Any `await` can hide a further wait, in which a plain object commits. A later `foreign_keys = OFF` then has to last, because
+   * losing it would delete rows.
+   */
+  private mayHaveWaited(): void {
+    const { life } = this;
+    const pragmas = life.connection?.pragmas ?? null;
+    life.connection &&= { ...life.connection, pragmas: pragmas && { ...pragmas, isUncommitted: false } };
   }
 
   private begin(): OpenTurn {
