@@ -67,6 +67,38 @@ test("an agent reads and forwards the e-mails of routeAgentEmail, also after a s
   expect(await (await post("/mail/inbox", "second")).text()).toBe("first-second@example.com");
 });
 
+test.each([
+  ["stopped", (group: string) => cluster.stopLeader({ binding: "ASSISTANT", group })],
+  [
+    "cut-off",
+    async (group: string) => {
+      const leader = await cluster.leader({ binding: "ASSISTANT", group });
+      await cluster.cutOff(leader.region!);
+      return leader;
+    },
+  ],
+])("a chat that streams to a target is interrupted by a %s leader, and the agent completes it", async (name, cause) => {
+  model.stallOnce();
+  const { body } = await post(`/chat/${name}`, `think ${name}`);
+  let streamed = "";
+  const ended = (async () => {
+    for await (const text of body!.pipeThrough(new TextDecoderStream())) streamed += text;
+  })();
+  await expect.poll(() => wordsIn(streamed), patience).toBe(halfAnswer);
+
+  const { id } = await cause(name);
+  expect(await (await post(`/lease/${name}`, id)).text()).toContain("Network connection lost");
+  await ended;
+  expect(streamed).toContain("This call was interrupted");
+  expect(wordsIn(streamed)).toBe(halfAnswer);
+
+  const next = await (await post(`/chat/${name}`, "go on")).text();
+  expect([wordsIn(next), next.split("\n").at(-2)]).toEqual([answer, "done"]);
+  const transcript = await read(`/transcript/${name}`);
+  expect(transcript.split(`think ${name}`)).toHaveLength(2);
+  expect(wordsIn(transcript)).toContain(answer + answer);
+});
+
 describe.each([
   {
     fault: "a stopped leader",

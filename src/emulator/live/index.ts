@@ -1,7 +1,6 @@
 /** The wrappers of a local cluster. */
 
-export { wrapReplicatedClasses } from "../emulation.ts";
 export { withLocalStore } from "./local-store.ts";
-export { liveNode as wrapNode } from "./node.ts";
+export { liveNode as wrapNode, wrapLiveClasses as wrapReplicatedClasses } from "./node.ts";
 export { PlainObject } from "./plain-object.ts";
 export { liveWorker as wrapWorker } from "./worker.ts";

@@ -7,7 +7,10 @@ import { internalPath } from "../../protocol/calls.ts";
 import { readBody } from "../../protocol/short-body.ts";
 import type { Message } from "../../raft/message.ts";
 import { ClassObject } from "../../replicated/class-object.ts";
-import type { NodeClass } from "../emulation.ts";
+import { meetMethod } from "../../replicated/codec/claim.ts";
+import { Wrapped } from "../../replicated/replicate.ts";
+import { type NodeClass, wrapReplicatedClasses } from "../emulation.ts";
+import { platformError } from "../network/rules.ts";
 import { lostCall, networkOver } from "../node-network.ts";
 import { recordLog, seenLogs } from "./logs.ts";
 import { type SeenMessage, slowMs, stage } from "./stage.ts";
@@ -23,9 +26,7 @@ export function liveNode(Node: NodeClass): NodeClass {
     }
 
     override async fetch(request: Request): Promise<Response> {
-      const object = this.ctx.id.name ?? "";
-      const isStopped = stage.isStopped(this.ctx.id);
-      if (isStopped && request.url === crashAddress) {
+      if (stage.isStopped(this.ctx.id) && request.url === crashAddress) {
         // workerd can crash if an object is reset before its calls to itself have ended, which takes further events.
         this.callBudget.cancelOwnCalls();
         await scheduler.wait(ownCallsEndMs);
@@ -33,7 +34,7 @@ export function liveNode(Node: NodeClass): NodeClass {
         this.ctx.abort("stopped on the live page");
       }
       // Without a node's headers this counts as no response.
-      if (isStopped || stage.isCutOff(object)) return new Response(null, { status: 503 });
+      if (isOutOfReach(this.ctx.id)) return new Response(null, { status: 503 });
       const response = await super.fetch(request);
       this.#showLog();
       return response;
@@ -54,6 +55,20 @@ export function liveNode(Node: NodeClass): NodeClass {
       else seenLogs.delete(object);
     }
   };
+}
+
+/** A caller lends and leases references by RPC, which a wrapped class serves without its node. So its faults are added there too. */
+export function wrapLiveClasses(wrap: (Node: NodeClass) => NodeClass): void {
+  wrapReplicatedClasses(wrap);
+  const meet = Reflect.get(Wrapped.prototype, meetMethod) as (...args: unknown[]) => unknown;
+  Reflect.set(Wrapped.prototype, meetMethod, function (this: { ctx: DurableObjectState }, ...args: unknown[]) {
+    if (isOutOfReach(this.ctx.id)) throw platformError("connectionLost");
+    return meet.apply(this, args);
+  });
+}
+
+function isOutOfReach(id: DurableObjectId): boolean {
+  return stage.isStopped(id) || stage.isCutOff(id.name ?? "");
 }
 
 /**

@@ -11,6 +11,7 @@ import {
 import type { TLRecord } from "@tldraw/tlschema";
 import { Agent } from "agents";
 import type { AgentEmail } from "agents/email";
+import { ThinkHarness } from "agents/harness/think";
 import {
   convertToModelMessages,
   createGateway,
@@ -65,6 +66,25 @@ export class PlainChat extends AIChatAgent<Env> {
   override async onChatMessage(): Promise<Response> {
     const { stream } = streamText({ model: modelOf(this.env), messages: await convertToModelMessages(this.messages) });
     return createUIMessageStreamResponse({ stream: toUIMessageStream({ stream }) });
+  }
+}
+
+export type ChatCallback = Parameters<ReturnType<ThinkHarness["session"]>["chat"]>[1];
+
+export class PlainAssistant extends Agent<Env> {
+  readonly #harness = new ThinkHarness({ model: modelOf(this.env) });
+
+  constructor(ctx: DurableObjectState, env: Env) {
+    super(ctx, env);
+    this.lifecycle.use(this.#harness);
+  }
+
+  async chat(prompt: string, callback: ChatCallback): Promise<string> {
+    return (await this.#harness.session().chat(prompt, callback)).status;
+  }
+
+  async transcript(): Promise<string> {
+    return JSON.stringify(await this.#harness.session().messages());
   }
 }
 
