@@ -5,16 +5,17 @@ import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../src/protocol/calls.ts";
+import { meetMethod } from "../../src/replicated/codec/claim.ts";
 import { checkPredictions } from "../sim/check/predictions.ts";
 import { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import { type Call, exchange, type Runtime } from "./exchange.ts";
-import type { VirtualResponse } from "./http.ts";
 import { Isolate } from "./isolate.ts";
 import type { Network } from "./network.ts";
 import { maxDeferralMs, StoredObject } from "./object.ts";
 import { PlacementCheck } from "./placement.ts";
 import { installPlatform } from "./platform.ts";
+import { callMethod } from "./references.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface DeploymentSettings<Net extends Network, Time extends Timeline> {
@@ -103,12 +104,20 @@ export class Deployment<Net extends Network = Network, Time extends Timeline = T
 
   /** The environment of an isolate or object with this name. */
   envOf(from: string): Env {
-    const send: Send = (name, hint, url, init) => {
-      const callee = this.object(name);
-      this.called(from, callee, hint);
-      return exchange(this.runtime, { from, callee, what: url.slice(internalOrigin.length), url, init });
+    const open: Open = (name, hint) => {
+      const reach = (): StoredObject => {
+        const callee = this.object(name);
+        this.called(from, callee, hint);
+        return callee;
+      };
+      return {
+        fetch: (url: string, init: Call["init"]) =>
+          exchange(this.runtime, { from, callee: reach(), what: url.slice(internalOrigin.length), url, init }),
+        [meetMethod]: (...args: unknown[]) =>
+          callMethod(this.runtime, { from, callee: reach(), method: meetMethod, args }),
+      };
     };
-    return { ...this.variables, [this.binding]: new DurableObjectNamespace(send) } as unknown as Env;
+    return { ...this.variables, [this.binding]: new DurableObjectNamespace(open) } as unknown as Env;
   }
 
   /**
@@ -149,18 +158,19 @@ export class Deployment<Net extends Network = Network, Time extends Timeline = T
   }
 }
 
-type Send = (name: string, hint: string | undefined, url: string, init: Call["init"]) => Promise<VirtualResponse>;
+/** Returns a stub. */
+type Open = (name: string, hint: string | undefined) => object;
 
 /** The product recognizes a binding by the name of this class. */
 class DurableObjectNamespace {
-  private readonly send: Send;
+  private readonly open: Open;
 
-  constructor(send: Send) {
-    this.send = send;
+  constructor(open: Open) {
+    this.open = open;
   }
 
   getByName(name: string, options?: { readonly locationHint?: string }): object {
-    return { fetch: (url: string, init: Call["init"]) => this.send(name, options?.locationHint, url, init) };
+    return this.open(name, options?.locationHint);
   }
 
   idFromName(name: string): { readonly name: string; equals(other: { readonly name: string }): boolean } {

@@ -10,6 +10,8 @@ export interface Server {
   readonly actor: Actor;
   /** Called when the instance ends, which breaks the requests that it serves. */
   readonly onEnd: Set<() => void>;
+  /** Has the methods that an RPC can call. */
+  readonly object?: object;
   /** @param depth the number of requests in its chain */
   serve(request: VirtualRequest, depth: number): Promise<VirtualResponse>;
 }
@@ -45,6 +47,8 @@ export interface Call {
   readonly what: string;
   readonly url: string;
   readonly init: ConstructorParameters<typeof VirtualRequest>[1] & object;
+  /** When the caller gets an error for a message that the network loses in silence. Default: never. */
+  readonly breaksAfterMs?: number;
 }
 
 /** Makes a call for the current actor. */
@@ -55,9 +59,10 @@ export function exchange(runtime: Runtime, call: Call): Promise<VirtualResponse>
   return invocation.call((depth) => send(runtime, call, current, depth), call.init.signal);
 }
 
-function send(
+/** Makes a call that needs none of its caller's connections. */
+export function send(
   runtime: Runtime,
-  { from, callee, what, url, init }: Call,
+  { from, callee, what, url, init, breaksAfterMs }: Call,
   caller: Actor,
   depth: number,
 ): Promise<VirtualResponse> {
@@ -80,6 +85,10 @@ function send(
   const fail = (error: Error, afterMs = network.latencyOf(to, from)): void => {
     timeline.after(afterMs, caller, () => reject(error));
   };
+  const lose = (noticedAfterMs: number | null): void => {
+    const afterMs = noticedAfterMs ?? breaksAfterMs;
+    if (afterMs !== undefined) fail(connectionLost(), afterMs);
+  };
   const answer = (server: Server, response: VirtualResponse): void => {
     const delivery = network.deliveryOf({ from: to, to: from, what, way: "answer" });
     runtime.note(
@@ -89,8 +98,7 @@ function send(
     response.webSocket?.connect(runtime, { isolate: from, object: to });
     if (delivery.kind === "lost") {
       response.webSocket?.breakOff();
-      if (delivery.noticedAfterMs !== null) fail(connectionLost(), delivery.noticedAfterMs);
-      return;
+      return lose(delivery.noticedAfterMs);
     }
     invocation?.onEnd?.delete(hangUp);
     onCancel(() => response.webSocket?.close());
@@ -132,7 +140,7 @@ function send(
     if (givenUpAfterMs !== null) fail(connectionLost(), givenUpAfterMs);
   } else {
     runtime.note(from, `sends ${what} to ${to}, which gets lost`);
-    if (delivery.noticedAfterMs !== null) fail(connectionLost(), delivery.noticedAfterMs);
+    lose(delivery.noticedAfterMs);
   }
   return promise;
 }

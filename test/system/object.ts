@@ -29,7 +29,7 @@ class Instance implements Server {
   hold: Hold = "held";
   usedAtMs = 0;
   readonly sockets = new Set<ObjectSocket>();
-  private readonly object: KeyValueNode;
+  readonly object: KeyValueNode;
 
   constructor(actor: Actor, makeObject: (instance: Instance) => KeyValueNode) {
     this.actor = actor;

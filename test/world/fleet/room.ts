@@ -1,6 +1,7 @@
 /** The class of the fleet's rooms, and the ledger by which a room's data is checked. */
 
 import assert from "node:assert/strict";
+import { RpcTarget } from "cloudflare:workers";
 
 export interface Content {
   readonly lines: readonly string[];
@@ -11,6 +12,25 @@ export interface Content {
 interface Receipt {
   readonly position: number;
   readonly id: string;
+}
+
+export type Report = (line: string, position: number) => unknown;
+
+export class Pen extends RpcTarget {
+  readonly #room: PlainRoom;
+
+  constructor(room: PlainRoom) {
+    super();
+    this.#room = room;
+  }
+
+  say(line: string): number {
+    return this.#room.say(line).position;
+  }
+
+  sayEach(lines: readonly string[], report: Report): Promise<void> {
+    return this.#room.sayEach(lines, report);
+  }
 }
 
 export class PlainRoom {
@@ -28,6 +48,15 @@ export class PlainRoom {
     for (const text of lines) sql.exec("INSERT INTO lines (text) VALUES (?)", text);
     kv.put("count", position + lines.length);
     return { position, id: String(this.#ctx.id) };
+  }
+
+  /** Reports the position of each line before it adds the next one. */
+  async sayEach(lines: readonly string[], report: Report): Promise<void> {
+    for (const line of lines) await report(line, this.say(line).position);
+  }
+
+  pen(): Pen {
+    return new Pen(this);
   }
 
   async remindAt(timeMs: number): Promise<void> {
