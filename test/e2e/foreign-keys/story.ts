@@ -7,7 +7,7 @@
 
 import type { Random } from "../../sim/random.ts";
 
-const tables = `CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY AUTOINCREMENT, name);
+export const tables = `CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY AUTOINCREMENT, name);
   CREATE TABLE IF NOT EXISTS posts (user REFERENCES users ON DELETE CASCADE)`;
 const [on, off] = ["PRAGMA foreign_keys = ON", "PRAGMA foreign_keys = OFF"] as const;
 const uses = [
