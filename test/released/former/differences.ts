@@ -36,6 +36,14 @@ export const differences: readonly Difference[] = [
 
   // Since 0.7.0.
   ...[
+    /^test\/e2e\/lab\S+ > .* plays each story forwards .*expected 'This is a server/,
+    /^test\/e2e\/lab\S+ > .* replays a run from its address.* to match \/Write w1 committed at index 3/,
+    /^test\/e2e\/start\S+ > .* prints the address of the laboratory.*locator\.waitFor: Timeout/,
+  ].map((failure) => ({
+    failure,
+    unpromised: "the laboratory's sentences, and that it opens with logs instead of a lesson",
+  })),
+  ...[
     /^test\/api\/(?:slow\/)?txn\S+ > a transaction is refused as \{"then":\[\{"put":\{"key":"a","value":"x{100}/,
     /^test\/(?:binding|client)\/.*'too_large: (?:A value|`value`) must be at most/,
     /^test\/e2e\/binding\S+ > the binding put throws for what makes no sense, and changes nothing \(16\)/,
