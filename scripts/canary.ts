@@ -19,7 +19,7 @@ The tests of the gates then run again with all autogates on, because Cloudflare 
 
 const gateTests = ["output-gate", "observed", "streams", "watch", "orms"].map((name) => `workerd/${name}.test`);
 /** The library wraps members of the runtime for these, which a new runtime can rule out. */
-const waysOut = "e2e/ways-out.test";
+const waysOut = "e2e/replicated/ways-out.test";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

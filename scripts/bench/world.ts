@@ -3,19 +3,19 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { provideWorkerdModules } from "../../test/fuzz/workerd-modules.ts";
-import type { Figure } from "../../test/world/scenes.ts";
+import type { Figure } from "../../test/world/benchmark/scenes.ts";
 import type { Options } from "./options.ts";
 
 /** Prints a line for each figure. Returns false if none has this name. */
 export async function measureWorld({ only, settings, world }: Options): Promise<boolean> {
   provideWorkerdModules();
   // Not before, because these modules import what only workerd has.
-  const { latencies } = await import("../../test/world/latencies.ts");
-  const { faults } = await import("../../test/world/faults.ts");
-  const { costs } = await import("../../test/world/costs.ts");
-  const { backups } = await import("../../test/world/backups.ts");
-  const { partitions } = await import("../../test/world/partitions.ts");
-  const { applications } = await import("../../test/world/applications.ts");
+  const { latencies } = await import("../../test/world/benchmark/latencies.ts");
+  const { faults } = await import("../../test/world/benchmark/faults.ts");
+  const { costs } = await import("../../test/world/benchmark/costs.ts");
+  const { backups } = await import("../../test/world/benchmark/backups.ts");
+  const { partitions } = await import("../../test/world/benchmark/partitions.ts");
+  const { applications } = await import("../../test/world/benchmark/applications.ts");
   // Their scenes have callers and faults in Europe.
   const others = world.map === "C" ? [] : [...faults, ...costs, backups, partitions];
   const chosen = [...latencies, ...applications, ...(await loadCalls()), ...others].filter(({ name }) =>

@@ -4,7 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 export const folder = "raft";
 
-const [votes, scenes] = ["vote-handler", "world/lost-writes"];
+const [votes, scenes] = ["vote-handler", "world/faults/lost-writes"];
 const [lost, search] = ["raft/lost-voter", "raft/restart-search"];
 
 export const guards: Readonly<Record<string, Guard>> = {

@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const scene = ["world/fleet", "rooms keep their writes"] as const;
+const scene = ["world/fleet/fleet", "rooms keep their writes"] as const;
 
 export const folder = "replicated/transfer";
 

@@ -2,7 +2,11 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [peers, findings, scenes] = ["cluster/health/unheard-peers", "cluster/health/findings", "world/findings"];
+const [peers, findings, scenes] = [
+  "cluster/health/unheard-peers",
+  "cluster/health/findings",
+  "world/monitoring/findings",
+];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "view of the leader": [

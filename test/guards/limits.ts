@@ -5,7 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/compat/limit-steps"];
 const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
 const read = "cluster/coordination/stored-window";
-const [scenes, model] = ["world/limits", "kv/slow/model"];
+const [scenes, model] = ["world/client/limits", "kv/slow/model"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],

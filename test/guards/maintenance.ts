@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [file, backups] = ["world/maintenance", "world/object-backups"];
+const [file, backups] = ["world/backups/maintenance", "world/backups/object-backups"];
 const [held, code, notices] = [
   "replicated/effects/held-work",
   "replicated/wrapped/waiting-code",

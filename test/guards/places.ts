@@ -4,7 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
 const [acquire, steps] = ["cluster/coordination/acquire", "cluster/coordination/compat/queue-steps"];
-const [scenes, requests, locks] = ["world/places", "world/place-requests", "api/slow/locks"];
+const [scenes, requests, locks] = ["world/coordination/places", "world/coordination/place-requests", "api/slow/locks"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],

@@ -4,7 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const [puts, ring] = ["kv/store/sure-puts", "kv/store/idempotency/idempotency-table"];
 const [keys, applier, proposals] = ["kv/store/idempotency/deduplicator", "node/turn/applier", "node/turn/proposals"];
-const [rows, batches, scenes] = ["kv/store/sure-puts", "node/turn/group-commit", "world/busy-puts"];
+const [rows, batches, scenes] = ["kv/store/sure-puts", "node/turn/group-commit", "world/store/busy-puts"];
 const [hub, groups, unwatched] = ["kv/watch/watch-hub", "kv/watch/delivery", "kv/watch/unwatched"];
 
 export const guards: Readonly<Record<string, Guard>> = {

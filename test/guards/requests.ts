@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [keys, limits] = ["world/numbered-keys", "client/transport/platform-limits"];
+const [keys, limits] = ["world/store/numbered-keys", "client/transport/platform-limits"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "one series of keys": ["client/transport/numbered-keys", "allSeries.set(id, series)", "", keys, "each request"],

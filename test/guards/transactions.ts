@@ -6,7 +6,7 @@ export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
 const order = "client/transactions/call-order";
-const [whole, hot, tokens] = ["world/transactions", "world/hot-key", "kv/slow/repetitions"];
+const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "kv/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "receipt of a transaction": ["optimistic", "receipt?.isAbsent ?? []", "[]", whole, "deliveries"],

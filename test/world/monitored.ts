@@ -3,7 +3,7 @@
 import { deployedProtocol } from "../../src/settings/timing.ts";
 import type { DeploymentHealth, GroupState } from "../../src/client/index.ts";
 import type { Env } from "../../src/env.ts";
-import { begin, served } from "./scenes.ts";
+import { begin, served } from "./benchmark/scenes.ts";
 import type { User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 

@@ -4,7 +4,7 @@ import type { Format } from "../../src/settings/format.ts";
 import { ObjectSocket } from "../system/socket.ts";
 import { AppWorker } from "./app-worker.ts";
 import { distancesFrom, maps, type Place, placesOf, roundTripMs } from "./map.ts";
-import { begin, type Conditions } from "./scenes.ts";
+import { begin, type Conditions } from "./benchmark/scenes.ts";
 import { loadBinding } from "./transports.ts";
 import { WorkerSocket } from "./worker-socket.ts";
 import { play, usualSettings, World, type WorldSettings } from "./world.ts";

@@ -5,7 +5,7 @@ import { describeApi } from "../../../src/api/openapi/document.ts";
 import { createApp } from "../../../src/app.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { methods } from "../../../src/etcd/methods.ts";
-import { begin, served } from "../../world/scenes.ts";
+import { begin, served } from "../../world/benchmark/scenes.ts";
 import { inWorld } from "../../world/world.ts";
 import { listDeclared } from "./declared.ts";
 import { listSettings } from "./settings.ts";

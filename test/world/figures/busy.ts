@@ -1,7 +1,15 @@
 /** The latencies, prices and rates of a group that is busy with the writes of several isolates. */
 
 import { maps, placesOf, roundTripMs } from "../map.ts";
-import { atRandom, type Conditions, every, type Figure, type Measured, namedToken, quantile } from "../scenes.ts";
+import {
+  atRandom,
+  type Conditions,
+  every,
+  type Figure,
+  type Measured,
+  namedToken,
+  quantile,
+} from "../benchmark/scenes.ts";
 import { onStage } from "../stage.ts";
 import { fetchOfIsolate } from "../transports.ts";
 import type { World } from "../world.ts";

@@ -2,7 +2,16 @@
 
 import { type Layout, presets } from "../../../src/config/defaults.ts";
 import { type Place, placesOf } from "../map.ts";
-import { atRandom, begin, type Conditions, type Figure, homeOfLeader, quantile, repeat, served } from "../scenes.ts";
+import {
+  atRandom,
+  begin,
+  type Conditions,
+  type Figure,
+  homeOfLeader,
+  quantile,
+  repeat,
+  served,
+} from "../benchmark/scenes.ts";
 import { overHttp } from "../transports.ts";
 import { User, wrappedCartClass } from "../user.ts";
 import { inProject, inWorld, type World } from "../world.ts";

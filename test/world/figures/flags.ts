@@ -1,7 +1,7 @@
 /** The times and the prices of feature flags, which are read with a maximum age or watched. */
 
 import type { AppWorker } from "../app-worker.ts";
-import { atRandom, every, type Figure, quantile, restMs } from "../scenes.ts";
+import { atRandom, every, type Figure, quantile, restMs } from "../benchmark/scenes.ts";
 import { onStage, within } from "../stage.ts";
 import type { World } from "../world.ts";
 

@@ -2,7 +2,7 @@
 
 import type { RateLimitOptions } from "../../../src/adapters/hono.ts";
 import type { AppWorker } from "../app-worker.ts";
-import { atRandom, every, type Figure, quantile } from "../scenes.ts";
+import { atRandom, every, type Figure, quantile } from "../benchmark/scenes.ts";
 import { onStage, within } from "../stage.ts";
 import type { World } from "../world.ts";
 

@@ -1,10 +1,10 @@
 /** The prices and rows of calls in a much-used store. */
 
 import type { RaftClient } from "../../../src/client/index.ts";
-import { atRandom, every, type Figure, served } from "../scenes.ts";
+import { atRandom, every, type Figure, served } from "../benchmark/scenes.ts";
 import { onStage } from "../stage.ts";
-import { callNames, countCalls } from "../use/calls.ts";
-import { runJob } from "../use/store.ts";
+import { callNames, countCalls } from "../store/use/calls.ts";
+import { runJob } from "../store/use/store.ts";
 import { User } from "../user.ts";
 import type { World } from "../world.ts";
 

@@ -1,7 +1,7 @@
 /** The times and prices of `withLock`, `withPermit` and `once`, and the use of their slots in a rush. */
 
-import { type Hold, holds, rush } from "../rush.ts";
-import { atRandom, every, type Figure } from "../scenes.ts";
+import { type Hold, holds, rush } from "../coordination/rush.ts";
+import { atRandom, every, type Figure } from "../benchmark/scenes.ts";
 import { onStage, within } from "../stage.ts";
 import type { World } from "../world.ts";
 

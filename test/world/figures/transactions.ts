@@ -1,9 +1,9 @@
 /** The times of updates and transactions, alone and on a hot key. */
 
 import type { RaftClient } from "../../../src/client/index.ts";
-import { adders, rush } from "../hot-key.ts";
+import { adders, rush } from "../client/hot-key.ts";
 import { placesOf } from "../map.ts";
-import { atRandom, type Figure, quantile } from "../scenes.ts";
+import { atRandom, type Figure, quantile } from "../benchmark/scenes.ts";
 import { onStage, type Trips, within } from "../stage.ts";
 
 function alone(name: string, bound: (trips: Trips) => number, act: (raft: RaftClient) => Promise<unknown>): Figure {

@@ -10,7 +10,7 @@ import type { ClientSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";
 import { callers, type Place, placesOf } from "../map.ts";
 import { dollarsOf } from "../meter.ts";
-import { atRandom, type Conditions, every, type Figure, homeOfLeader, quantile, repeat } from "../scenes.ts";
+import { atRandom, type Conditions, every, type Figure, homeOfLeader, quantile, repeat } from "../benchmark/scenes.ts";
 import { within } from "../stage.ts";
 import { inWorld, type World } from "../world.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { ClientSocket } from "../../system/socket.ts";
-import { type Listener, listenTo } from "../chat.ts";
+import { type Listener, listenTo } from "../upgrades/chat.ts";
 import type { Binding } from "./rooms.ts";
 import type { Stage } from "./tenant.ts";
 

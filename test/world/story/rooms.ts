@@ -1,6 +1,6 @@
 /** The application's two replicated classes, whose timers act on the outside. */
 
-import { type Library, PlainRoom } from "../chat.ts";
+import { type Library, PlainRoom } from "../upgrades/chat.ts";
 
 /** A service that belongs to no deployment. */
 export interface Outside {

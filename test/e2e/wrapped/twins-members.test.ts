@@ -1,0 +1,47 @@
+/** Tests that each member of the platform's API is compared with a plain object, or stands in the manual's table of differences. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { projectPath } from "../../support/source-tree.ts";
+import { drawnMembers } from "./random-stories/drawn.ts";
+import { callerMembers } from "./twins/caller-stories.ts";
+import { attempts, harmless, refusals } from "./twins/differences.ts";
+import { platformMembers } from "./twins/platform-members.ts";
+
+const read = (path: string): string => readFileSync(join(projectPath, path), "utf8");
+const types = read("node_modules/@cloudflare/workers-types/index.d.ts");
+/** twins-callers.test.ts tries each of them. */
+const refused = Object.keys(attempts).filter((name) => name.includes("."));
+const known = new Set([...drawnMembers, ...callerMembers, ...refused, ...Object.values(harmless).flat()]);
+
+test("each member and option of the installed types is drawn by the stories, refused, or listed as harmless", () => {
+  expect(platformMembers(types, refused)).toEqual([...known].toSorted());
+});
+
+test("a new member of the platform is found, with its options and in a base type", () => {
+  const later = `${types}
+    interface DurableObjectStorage { pack(options?: PackOptions, more?: { isFast: boolean }): void }
+    interface PackOptions extends Levelled {}
+    interface Levelled { level?: number }`;
+  expect(platformMembers(later, refused).filter((name) => !known.has(name))).toEqual([
+    "DurableObjectStorage.pack",
+    "DurableObjectStorage.pack.isFast",
+    "PackOptions.level",
+  ]);
+});
+
+test("the table in wrap.md has exactly the refusals, with their remedies, and the harmless differences", () => {
+  const rows = read("docs/replicate/wrap.md")
+    .split("\n")
+    .filter((line) => line.startsWith("|"))
+    .slice(2);
+  expect(rows.map((row) => row.split(/ *\| */).slice(1, -1))).toEqual([
+    ...Object.entries(refusals).map(([name, { remedy }]) => [
+      name,
+      "throws",
+      expect.stringContaining(remedy) as unknown,
+    ]),
+    ...Object.keys(harmless).map((name) => [name, "differs", expect.any(String) as unknown]),
+  ]);
+});

@@ -1,0 +1,161 @@
+/** Places whose requests are cut, refused or unknown to the server, and the results of `once`. */
+
+import { expect, test, vi } from "vitest";
+import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
+import { exchange } from "../../system/exchange.ts";
+import { inProject, type World } from "../world.ts";
+
+type Wire = (send: Fetch, url: string, init: RequestInit) => Promise<Response>;
+
+function clientOf(project: World, wire: Wire = (send, url, init) => send(url, init), token = "root"): RaftClient {
+  const { isolate, actor, name } = project.caller("weur");
+  const send: Fetch = async (url, { method = "GET", headers, body, signal }) => {
+    if ("upgrade" in Object(headers)) return new Response(null, { status: 426 });
+    const bytes = body instanceof Uint8Array ? body : new TextEncoder().encode((body ?? "") as string);
+    const all = { ...(headers as Record<string, string>), "content-length": String(bytes.length) };
+    const init = { method, body: bytes, headers: all, ...(signal && { signal }) };
+    project.timeline.current = actor;
+    const response = await project.timeline.request.run(undefined, () =>
+      exchange(project.runtime, { from: name, callee: isolate, what: method, url, init }),
+    );
+    if (response.bytes !== null) return response as never;
+    const stream = (response as unknown as Response).body?.pipeThrough(new TransformStream(), signal ? { signal } : {});
+    return new Response(stream, { headers: Object.fromEntries(response.headers) });
+  };
+  return connect({ url: "http://localhost", token, fetch: (url, init) => wire(send, url, init) });
+}
+
+const beforePlaces: Wire = (send, url, init) => send(url.replace("/place", "/unknown"), init);
+
+test("a waiter whose connections break keeps its position, and then its lock", () =>
+  inProject({}, async (project) => {
+    const cutting: Wire = (send, url, init) => {
+      const cut = new AbortController();
+      void project.sleep(700).then(() => cut.abort());
+      return send(url, url.includes("/wait") ? { ...init, signal: cut.signal } : init);
+    };
+    await clientOf(project).put("ready", "");
+    const order: number[] = [];
+    const calls = [undefined, cutting, undefined].map(async (wire, at) => {
+      await project.sleep(at * 500);
+      await clientOf(project, wire).withLock("l", () => project.sleep(6000).then(() => order.push(at)));
+    });
+    await Promise.all(calls);
+    expect(order).toEqual([0, 1, 2]);
+  }));
+
+test.each(["0.5", "0.4"])(
+  "under format %s, a refused caller is out of the queue before it revokes its lease",
+  (format) =>
+    inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
+      const raft = clientOf(project);
+      const counts: number[] = [];
+      const refused = clientOf(project, async (send, url, init) => {
+        if (init.method === "DELETE") counts.push((await raft.list({ limit: 1000 })).entries.length);
+        return await send(url, init);
+      });
+      await raft.withLock("l", () =>
+        expect(refused.withLock("l", { waitMs: 500 }, () => {})).rejects.toThrow("lock_held"),
+      );
+      const slots = format === "0.5" ? 200 : 100;
+      await raft.batch(
+        Array.from({ length: slots }, (_, at) => ({ put: { key: `_raft/p/permits/${at}`, value: "" } })),
+      );
+      await expect(refused.withPermit("p", { slots, waitMs: 0 }, () => {})).rejects.toMatchObject({
+        facts: { ahead: slots },
+      });
+      expect(counts).toEqual([1, slots]);
+    }),
+);
+
+test("callers at servers with and without the routes of places share locks, permits and results", () =>
+  inProject({}, async (project) => {
+    const clients = [beforePlaces, undefined, beforePlaces, undefined].map((wire) => clientOf(project, wire));
+    const mostAtOnce = async (hold: (raft: RaftClient, work: () => Promise<void>) => Promise<void>) => {
+      const seen = { working: 0, most: 0, runs: 0 };
+      const work = async (): Promise<void> => {
+        seen.working += 1;
+        seen.most = Math.max(seen.most, seen.working);
+        await project.sleep(2000);
+        seen.working -= 1;
+        seen.runs += 1;
+      };
+      await Promise.all(clients.map((raft) => hold(raft, work)));
+      return [seen.most, seen.runs];
+    };
+    const name = "a/b +%ü";
+    expect(await mostAtOnce((raft, work) => raft.withLock(name, work))).toEqual([1, 4]);
+    expect(await mostAtOnce((raft, work) => raft.withPermit(name, { slots: 2 }, work))).toEqual([2, 4]);
+    expect(await mostAtOnce((raft, work) => raft.once(name, work))).toEqual([1, 1]);
+  }));
+
+test.each([2000, "_raft/t%2Fmail/once".length])("once runs once if a quota of %i bytes refuses its result", (bytes) =>
+  inProject({}, async (project) => {
+    const grant = { name: "t", role: "writer", groups: ["default"], prefixes: ["t/"], quotas: { bytes } };
+    const reply = await project.ask("weur", "POST", "tokens", { body: JSON.stringify(grant) });
+    const { token } = reply.json as Record<string, string>;
+    const work = vi.fn<() => string>(() => "x".repeat(3000));
+    const call = () =>
+      expect(clientOf(project, undefined, token).once("t/mail", work)).rejects.toThrow(
+        "quota_exceeded: The work has run",
+      );
+    await Promise.all([call(), call(), call()]);
+    await project.sleep(70_000);
+    await call();
+    expect(work).toHaveBeenCalledOnce();
+  }),
+);
+
+test("once stores its result when a full store has room again, and otherwise keeps its claim", () =>
+  inProject({}, async (project) => {
+    let fullUntilMs = 0;
+    const error = { code: "store_full", message: "Full.", ambiguous: false };
+    const raft = clientOf(project, async (send, url, init) =>
+      url.includes("/txn") && project.nowMs < fullUntilMs
+        ? Response.json({ error }, { status: 507 })
+        : await send(url, init),
+    );
+    expect(await raft.once("short", () => (fullUntilMs = project.nowMs + 20_000))).toBe(fullUntilMs);
+    await expect(raft.once("long", () => void (fullUntilMs = Infinity))).rejects.toMatchObject({
+      code: "store_full",
+      ambiguous: true,
+    });
+    await expect(clientOf(project).once("long", { waitMs: 0 }, () => 1)).rejects.toThrow("lock_held");
+  }));
+
+test("once returns sums, entries and bytes to every caller, and ends the keys of its lease", () =>
+  inProject({}, async (project) => {
+    const raft = clientOf(project);
+    for (let call = 0; call < 2; call += 1) {
+      const { sum, entry } = await raft.once("credit", async ({ lease }) => {
+        await raft.put("leased", "", { lease });
+        return { sum: (await raft.increment("n", 50)).value, entry: await raft.get("n") };
+      });
+      expect([sum, entry?.text(), await raft.get("leased")]).toEqual(["50", "50", null]);
+      expect(await raft.once("bytes", () => Uint8Array.of(1, 255))).toEqual(Uint8Array.of(1, 255));
+    }
+  }));
+
+test("once warns of an empty name", () =>
+  inProject({}, async (project) => {
+    const warn = vi.spyOn(console, "warn").mockReturnValue();
+    expect(await clientOf(project).once("", () => 1)).toBe(1);
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining("empty name"));
+    warn.mockRestore();
+  }));
+
+test.each([
+  ["0.5", 1],
+  ["0.5", 2],
+  ["0.4", 2],
+])("under format %s with %i slots, a waiter whose turn comes at its deadline works", (format, slots) =>
+  inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
+    const raft = clientOf(project);
+    for (let slot = 0; slot < slots; slot += 1) await raft.put(`_raft/p/permits/${slot}`, "");
+    const late = clientOf(project, async (send, url, init) => {
+      if (url.includes("/wait")) await raft.delete("_raft/p/permits/0");
+      return await send(url.replace(/wait=\d+/, "wait=0"), init);
+    });
+    expect(await late.withPermit("p", { slots, waitMs: 1000 }, () => "worked")).toBe("worked");
+  }),
+);
