@@ -32,10 +32,12 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /**
    * When the setup runs, which is what the constructor passes to `blockConcurrencyWhile`.
    *
-   * - `"every-start"`: on each instance, as in a plain object. It can load fields, and its writes must be safe to repeat.
+   * - `"every-start"`: on each instance, as in a plain object. It can load fields, and its writes must be safe to
+   *   repeat.
    * - `"once-per-version"`: in a new object, and when `version` rises. It can't load fields.
    *
-   * If it is missing, the rules of earlier releases apply, and `$admin.status()` reports a setup for which the choice matters.
+   * Set it in every class that has a setup. If it is missing, the library chooses, and `$admin.status()` reports a
+   * setup for which the choice matters.
    */
   static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */
@@ -45,7 +47,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   readonly #host: ClassHost;
 
-  /** The object that the platform constructs only takes its events. Its host constructs those that run the calls. */
+  /**
+   * The object that the platform constructs only takes its events. Its host constructs those that run the calls.
+   * @hidden
+   */
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
     const host = ClassHost.of(ctx);
@@ -94,7 +99,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    */
   protected onRequest?(request: Request, self: never): Response | Promise<Response>;
 
-  /** Nodes, and this library's Worker, call it. */
+  /** Nodes, and this library's Worker, call it. @hidden */
   override async fetch(request: Request): Promise<Response> {
     return await this.#host.fetch(request);
   }
@@ -104,14 +109,17 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (!this.#host.access.isClassCode) await this.#host.node.alarm(info);
   }
 
+  /** @hidden */
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
     await this.#host.node.webSocketMessage(socket, message);
   }
 
+  /** @hidden */
   override webSocketClose(socket: WebSocket): void {
     this.#host.node.webSocketClose(socket);
   }
 
+  /** @hidden */
   override webSocketError(socket: WebSocket): void {
     this.#host.node.webSocketError(socket);
   }
@@ -142,7 +150,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return parts.schedules.add(when, method, args, command);
   }
 
-  /** Returns whether the method was still to run. */
+  /** Cancels a method that `schedule` has planned. Returns false if it has already run or was cancelled. */
   protected unschedule(id: number): boolean {
     return this.#recording("unschedule").parts.schedules.remove(id);
   }
@@ -176,9 +184,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return this.#host.access.present("connected()").parts.presence.in(topic);
   }
 
+  // It can also be behind `version` while nodes of 0.2.0 remain.
   /**
-   * The version that the tables have at present, during a call. It can be behind `version` while nodes of 0.2.0 remain, and
-   * ahead of it after the code has gone back.
+   * The version that the tables have at present, during a call. It can be ahead of `version` after a rollback of your
+   * code.
    */
   protected get tableVersion(): number {
     const access = this.#host.access.present("tableVersion");
