@@ -12,6 +12,7 @@ const frameMs = 25;
 test.each(stories)("in $id every message travels forwards, and arrives in the order of the trace", ({ id, steps }) => {
   for (let step = 1; step < steps.length; step += 1) {
     const { film, lines, scene } = new Run(stories, { ...startOf(id), step });
+    expect(film!.durationMs, `the length of step ${step + 1}`).toBeLessThan(10_000);
     const arrived: string[] = [];
     let before = new Map<Message, number>();
     for (let atMs = 0; atMs < film!.durationMs + frameMs; atMs += frameMs) {

@@ -10,14 +10,18 @@ const [lesson] = stories;
 
 /** Words that need no introduction. A term of Raft or of distributed systems does not belong here. */
 const everyday = new Set(
-  `a acts added adds again agree all alone always an and are as asks at back be because becomes begins behind below
-  big both but by called can choose comes computer confirmed confirms copies copy could cuts dashed did do does
-  down each empty ends even every far first for from get gets give got has hears how if in is it its itself keep
-  keeps lacks later length letting list lost luck make message messages missed must needs network never new next
-  no nothing now number numbered of off ok on one only opens or order other others out outer own per period
-  promise random reach reaches refuses regular replace replies restart restarts ring runs sees send share shows
-  single so solves sometimes start starts still stores story survived that the theirs then this three to too turn
-  two usually value waits was we when whenever where which while whose will winner with without your`.split(/\s+/),
+  `a acts added adds again agree algorithm all alone along always an and any are as asks at back be because
+  becomes behind big both but by called can carries choose click comes computer copies copy could cuts dashed
+  did disk do does down during each earlier empty ends enough equal even every figure first for from get gets
+  give goal has have hear hears helps here if in inside is it its itself keep keeps lacks last later left
+  length list look lost luck matters may message messages missed more must needs network never new next no not
+  nothing now number numbered of off ok on one only opens or orders other others out outcome outer own per
+  period prevent promise random reach reaches refuses regular replace replies restart restarts ring rule runs
+  second sees sends settles share shorter show single so sometimes start starts still stored stores story such
+  survive survived that the theirs then these they this those three to too tries turn two unfinished unknown
+  usually value vanish waits was we when whenever where which while whose why will winner with without your`.split(
+    /\s+/,
+  ),
 );
 
 const wordsOf = (text: string): string[] =>
@@ -47,7 +51,7 @@ test.each([
   ["S2 refuses its vote", "S1 down 5, S2 follower 5, S3 candidate -", "ok"],
   ["the 5 has survived", "S1 down 5, S2 leader 5, S3 follower 5", "ok"],
   ["still acts as a leader", "S1 leader 9, S2 leader 5, S3 follower 9", "ok - ok"],
-  ["*consensus*", "S1 leader 9, S2 follower 9, S3 follower 9", "ok - ok"],
+  ["this is consensus", "S1 leader 9, S2 follower 9, S3 follower 9", "ok - ok"],
 ])("where the lesson says “%s”, the nodes are %s", (words, nodes, answers) => {
   const { scene } = new Run(stories, { ...startOf("lesson"), step: stepOf("lesson", words) });
   expect(scene.nodes.map(({ id, state, value }) => `${id} ${state} ${value ?? "-"}`).join(", ")).toBe(nodes);

@@ -152,7 +152,7 @@ describe("a hint shows the harm of its rule", () => {
   });
 
   test("count-replicas names the story that loses a write without it", () => {
-    const { id, steps } = stories.find(({ title }) => title.startsWith(/“(.*)”/.exec(hints["count-replicas"])![1]!))!;
+    const { id, steps } = stories.find(({ title }) => title.includes(/“(.*)”/.exec(hints["count-replicas"])![1]!))!;
     const { group, violations } = new Run(stories, { ...startOf(id), isBroken: true, step: steps.length - 1 });
     expect([group.brokenRule, violations[0]?.rule]).toEqual(["count-replicas", "leader completeness"]);
     expect(Object.keys(hints).sort()).toEqual(["count-replicas", ...recipes.map(([rule]) => rule)].sort());

@@ -55,7 +55,8 @@ function previousOf({ prevLogIndex: index, prevLogTerm: term }: AppendEntries): 
   return { index, term };
 }
 
-function contentOf(message: Message): readonly [string, string] {
+/** Returns the message's name, and its content in words. */
+export function contentOf(message: Message): readonly [string, string] {
   switch (message.type) {
     case "requestVote": {
       const last = positionText({ index: message.lastLogIndex, term: message.lastLogTerm });

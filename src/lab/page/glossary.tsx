@@ -11,7 +11,7 @@ const words = {
   Election:
     "A follower that hears no leader until its timer runs out becomes a candidate and asks for votes. A majority of all voters, also counting those that are down, makes it the leader.",
   "Up to date":
-    "A node votes only for a candidate whose log is at least as up to date as its own. The log whose last entry has the later term wins. Only if those terms are equal does the longer log win.",
+    "A node votes only for a candidate whose log is at least as up to date as its own, that is, not behind it. The log whose last entry has the later term wins. Only if those terms are equal does the longer log win.",
   Committed:
     "A committed entry may never be lost, and only then is its client told of success. A leader commits an entry of its own term once a majority stores it, and all entries before it along with it.",
   "No-op":
@@ -21,6 +21,8 @@ const words = {
   "Match index, next index":
     "A leader keeps both for each follower: the last entry that the follower has confirmed, and the next one to send. A refusal moves the next index back.",
   Read: "A leader may have been replaced without knowing it. So it answers a read only after a majority has confirmed that it still leads.",
+  "Safety property":
+    "A promise of Raft, such as that a committed entry is never lost. The page checks all of them after every event.",
   Heartbeat: "A leader's regular message, which restarts the timers of its followers.",
   "Pre-vote": "A trial election that changes no term, so a node that was cut off can't depose a working leader.",
   "Check-quorum": "A leader steps down if it hears from no majority, and a node that hears its leader refuses to vote.",

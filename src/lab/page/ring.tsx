@@ -6,8 +6,8 @@ import type { NodeId } from "../../raft/entry.ts";
 import { isReply, type Message } from "../../raft/message.ts";
 import { messageText } from "../engine/wording.ts";
 import { lossProgress } from "../run/film.ts";
-import type { ClientRequest } from "../run/requests.ts";
-import { client, isRefusal, type NodeView, type Scene, type Trip } from "../run/scene.ts";
+import { type ClientRequest, clients } from "../run/requests.ts";
+import { isRefusal, type NodeView, type Scene, type Trip } from "../run/scene.ts";
 
 interface Point {
   readonly x: number;
@@ -25,17 +25,17 @@ const radius = 37;
 const timerRadius = radius + 5;
 const shownRequests = 4;
 
-export function Ring({
-  scene,
-  shows,
-  selected,
-  select,
-}: SceneOptions & { readonly select: (id: NodeId) => void }): VNode {
+/** Opens the card of a node or a message beside the mark that the event has hit. */
+type Inspect = (subject: NodeId | Message, mark: Element) => void;
+
+const isClient = (id: string): boolean => clients.some((client) => client === id);
+
+export function Ring({ scene, shows, selected, inspect }: SceneOptions & { readonly inspect: Inspect }): VNode {
   const { nodes, links, losses, trips, requests } = scene;
   const count = nodes.length;
   const pointOf = (id: string): Point => {
-    if (count === 1) return { x: id === client ? 100 : 350, y: 172 };
-    if (id === client) return { x: 52, y: 24 };
+    if (count === 1) return { x: isClient(id) ? 100 : 350, y: 172 };
+    if (isClient(id)) return { x: id === clients[0] ? 54 : 406, y: 24 };
     const angle = (nodes.findIndex((node) => node.id === id) / count - 1 / 4) * 2 * Math.PI;
     return count === 3
       ? { x: 250 + 175 * Math.cos(angle), y: 210 + 150 * Math.sin(angle) }
@@ -45,17 +45,23 @@ export function Ring({
     const [one, other] = [pointOf(from), pointOf(to)];
     return <line key={`${from} ${to}`} class={kind} x1={one.x} y1={one.y} x2={other.x} y2={other.y} />;
   };
-  const asked = new Set([
-    ...trips.flatMap(({ message, from, to }) => (message === null ? [from === client ? to : from] : [])),
-    ...requests.slice(-shownRequests).flatMap(({ state, node }) => (state === "waiting" ? [node] : [])),
-  ]);
+  const views = clients.map((client) => {
+    const own = requests.filter((request) => request.client === client);
+    const ownTrips = trips.filter(({ from, to }) => from === client || to === client);
+    const asked = new Set([
+      ...ownTrips.map(({ from, to }) => (from === client ? to : from)),
+      ...own.slice(-shownRequests).flatMap(({ state, node }) => (state === "waiting" ? [node] : [])),
+    ]);
+    return { client, asked, text: clientText(own.at(-1), ownTrips.at(-1)) };
+  });
+  const shownClients = views.filter(({ asked, text }, at) => at === 0 || asked.size > 0 || text !== "");
   const description = nodes.map(
     ({ id, state, term, value }) => `${id}: ${state} in term ${term}, value ${value ?? "none"}`,
   );
   return (
-    <svg class="ring" viewBox="0 0 460 356" role="img" aria-label={description.join(". ")}>
+    <svg class={count > 7 ? "ring" : "ring roomy"} viewBox="0 0 460 356" role="img" aria-label={description.join(". ")}>
       {links.map(({ from, to, isCut }) => line(from, to, isCut ? "link cut" : "link"))}
-      {[...asked].map((id) => line(client, id, "link asked"))}
+      {shownClients.flatMap(({ client, asked }) => [...asked].map((id) => line(client, id, "link asked")))}
       {losses.map(({ from, to }, at) => (
         <path
           key={at}
@@ -64,37 +70,45 @@ export function Ring({
           transform={moveTo(along(pointOf(from), pointOf(to), lossProgress))}
         />
       ))}
-      <g class="client" transform={moveTo(pointOf(client))}>
-        <rect x="-50" y="-21" width="100" height="42" rx="8" />
-        <text class="name" y={requests.length === 0 ? 5 : -3}>
-          client
-        </text>
-        <text y="13">{clientText(requests.at(-1), trips)}</text>
-      </g>
+      {shownClients.map(({ client, text }) => (
+        <g key={client} class="client" transform={moveTo(pointOf(client))}>
+          <rect x="-53" y="-21" width="106" height="42" rx="8" />
+          <text class="name" y={text === "" ? 5 : -3}>
+            {client}
+          </text>
+          <text y="13">{text}</text>
+        </g>
+      ))}
       {nodes.map((node) => (
         <g
           key={node.id}
-          class={`node ${node.state === "down" || shows("follower") ? node.state : ""} ${node.id === selected && shows("consensus") ? "selected" : ""}`}
+          class={`node ${node.state === "down" || shows("follower") ? node.state : ""} ${node.id === selected && shows("take over") ? "selected" : ""}`}
           transform={moveTo(pointOf(node.id))}
-          onClick={() => select(node.id)}
+          onClick={({ currentTarget }) => inspect(node.id, currentTarget)}
         >
           <NodeMark node={node} nowMs={scene.nowMs} shows={shows} />
         </g>
       ))}
       {trips.map((trip, at) => (
-        <TripMark key={at} trip={trip} from={pointOf(trip.from)} to={pointOf(trip.to)} shows={shows} />
+        <TripMark
+          key={at}
+          trip={trip}
+          from={pointOf(trip.from)}
+          to={pointOf(trip.to)}
+          shows={shows}
+          inspect={inspect}
+        />
       ))}
     </svg>
   );
 }
 
 /** The client's last request, with the answer once that has arrived. */
-function clientText(request: ClientRequest | undefined, trips: readonly Trip[]): string {
-  const trip = trips.findLast(({ message }) => message === null);
-  if (request === undefined || trip?.from === client) return "";
+function clientText(request: ClientRequest | undefined, trip: Trip | undefined): string {
+  if (request === undefined || trip?.from === request.client) return "";
   const name = request.name.startsWith("Read") ? "read" : request.name.toLowerCase();
   if (request.state === "waiting" || trip?.from === request.node) return `${name}: waits`;
-  return `${name}: ${request.answer ?? (request.state === "failed" ? "failed" : "unsure")}`;
+  return `${name}: ${request.answer ?? (name === "read" ? "failed" : "no ok")}`;
 }
 
 function NodeMark({
@@ -106,7 +120,7 @@ function NodeMark({
   const hasState = state === "down" || shows("follower");
   const hasVotes = votes.length > 0 && shows("vote");
   return (
-    <>
+    <g class="mark">
       <circle class={`body ${termClass(shows("term") ? term : 0)}`} r={radius} />
       {timer !== null && shows("timer") && (
         <circle
@@ -145,7 +159,7 @@ function NodeMark({
           </text>
         </g>
       )}
-    </>
+    </g>
   );
 }
 
@@ -153,22 +167,30 @@ interface TripOptions extends Pick<SceneOptions, "shows"> {
   readonly trip: Trip;
   readonly from: Point;
   readonly to: Point;
+  readonly inspect: Inspect;
 }
 
-function TripMark({ trip, from, to, shows }: TripOptions): VNode {
+function TripMark({ trip, from, to, shows, inspect }: TripOptions): VNode {
   const { message, progress } = trip;
   const isUnknown = (trip.label === "commit" && !shows("commit")) || (trip.label === "no-op" && !shows("no-op"));
   const label = isUnknown ? "…" : trip.label;
   const width = Math.max(20, 10 + 6.4 * label.length);
   const angle = Math.atan2(to.y - from.y, to.x - from.x);
   const tip = { x: (width / 2 + 1) * Math.cos(angle), y: 11 * Math.sin(angle) };
-  const kind = message === null ? `message of-client ${trip.to === client ? "reply" : ""}` : messageClass(message);
+  const kind = message === null ? `message of-client ${isClient(trip.to) ? "reply" : ""}` : messageClass(message);
+  // A message that moves would be gone before the end of a click.
   return (
-    <g class={kind} transform={moveTo(along(from, to, progress))}>
+    <g
+      class={kind}
+      transform={moveTo(along(from, to, progress))}
+      onPointerDown={({ currentTarget }) => message !== null && inspect(message, currentTarget)}
+    >
       {message !== null && <title>{messageText(message)}</title>}
-      <path d="M7 0-3 6-3-6Z" transform={`${moveTo(tip)} rotate(${(angle * 180) / Math.PI})`} />
-      <rect x={-width / 2} y="-9" width={width} height="18" rx="9" />
-      <text y="4">{label}</text>
+      <g class="mark">
+        <path d="M7 0-3 6-3-6Z" transform={`${moveTo(tip)} rotate(${(angle * 180) / Math.PI})`} />
+        <rect x={-width / 2} y="-9" width={width} height="18" rx="9" />
+        <text y="4">{label}</text>
+      </g>
     </g>
   );
 }

@@ -34,7 +34,7 @@ export function GroupLogs({ scene: { nodes }, shows, selected }: SceneOptions): 
   return (
     <>
       <Logs rows={rows} columns={columns} caption={caption.filter(Boolean).join(" ")} hasProgress={shows("match")} />
-      {newest && shows("consensus") && <p class="members">Members: {configurationText(newest.configuration)}</p>}
+      {newest && shows("take over") && <p class="members">Members: {configurationText(newest.configuration)}</p>}
     </>
   );
 }
@@ -67,7 +67,7 @@ export function Clients({ scene: { requests: all } }: { readonly scene: Scene })
 export function Verdict({ scene: { violations } }: { readonly scene: Scene }): VNode {
   return (
     <div class={violations.length === 0 ? "verdict" : "verdict violated"} role="status">
-      {violations.length === 0 && "All safety properties hold. They are checked after every event."}
+      {violations.length === 0 && "All safety properties hold: Raft's promises, such as one leader per term."}
       {violations.map(({ rule, detail }) => (
         <p key={rule}>
           <b>Violated: {rule}</b>

@@ -8,6 +8,7 @@ import { messageText } from "../engine/wording.ts";
 import { hints } from "../run/narration.ts";
 import { limits } from "../run/plan.ts";
 import type { Run } from "../run/run.ts";
+import { MessageFields } from "./fields.tsx";
 import { messageClass } from "./ring.tsx";
 
 const delayMs = 2000;
@@ -39,18 +40,52 @@ export function Button({ press, isOff = false, isPressed, isMain = false, label,
 
 interface ControlOptions {
   readonly run: Run;
-  /** Performs a command of the scenario language. */
-  readonly act: (command: string) => void;
+  /** Performs commands of the scenario language. */
+  readonly act: (...commands: string[]) => void;
 }
 
-interface NodeOptions extends ControlOptions {
+export interface NodeOptions extends ControlOptions {
   readonly selected: NodeId;
   readonly select: (id: NodeId) => void;
 }
 
+export function NodeActions({ run: { group, requests }, act, id }: ControlOptions & { readonly id: NodeId }): VNode {
+  const { role, isVoter } = group.raft(id);
+  const isDown = group.isDown(id);
+  return (
+    <>
+      <Button press={() => act(`propose ${id} ${requests.nextName}`)} isOff={isDown}>
+        Write
+      </Button>
+      <Button press={() => act(`read ${id}`)} isOff={isDown}>
+        Read
+      </Button>
+      <Button press={() => act(`campaign ${id}`)} isOff={isDown || role === "leader" || !isVoter}>
+        Time out
+      </Button>
+      <Button press={() => act(`${isDown ? "restart" : "crash"} ${id}`)}>{isDown ? "Restart" : "Crash"}</Button>
+    </>
+  );
+}
+
+/** Lets all running voters time out at once, so each votes for itself. A leader has no timer until it restarts. */
+function SplitVote({ run: { group }, act }: ControlOptions): VNode {
+  const voters = group.ids.filter((id) => !group.isDown(id) && group.raft(id).isVoter);
+  const commands = voters.flatMap((id) => [
+    ...(group.raft(id).role === "leader" ? [`crash ${id}`, `restart ${id}`] : []),
+    `campaign ${id}`,
+  ]);
+  const terms = new Set(voters.map((id) => group.raft(id).term));
+  return (
+    <Button press={() => act("pre-vote off", ...commands)} isOff={voters.length < 2 || terms.size > 1}>
+      Split the vote
+    </Button>
+  );
+}
+
 export function NodeControls({ run, act, selected: id, select }: NodeOptions): VNode {
-  const { group, requests } = run;
-  const { log, options, role, isVoter } = group.raft(id);
+  const { group } = run;
+  const { log, options } = group.raft(id);
   const isDown = group.isDown(id);
   const others = group.ids.filter((other) => other !== id);
   // A node that is down can't pass on the request to remove it.
@@ -84,10 +119,7 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
       </div>
       <div class="row" role="group" aria-label={`Actions at ${id}`}>
         <span>At {id}</span>
-        {action("Write", `propose ${id} ${requests.nextName}`)}
-        {action("Read", `read ${id}`)}
-        {action("Time out", `campaign ${id}`, isDown || role === "leader" || !isVoter)}
-        {action(isDown ? "Restart" : "Crash", `${isDown ? "restart" : "crash"} ${id}`, false)}
+        <NodeActions run={run} act={act} id={id} />
         {action(
           "Add a member",
           `add-member ${id} S${group.ids.length + 1}`,
@@ -98,7 +130,11 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
           `remove-member ${leader} ${id}`,
           leader === undefined || !isMember(group.raft(leader).configuration, id),
         )}
-        {action("Compact", `compact ${id} ${log.appliedIndex}`, isDown || log.appliedIndex < log.firstIndex)}
+        {action(
+          "Delete applied entries",
+          `compact ${id} ${log.appliedIndex}`,
+          isDown || log.appliedIndex < log.firstIndex,
+        )}
       </div>
       <div class="row" role="group" aria-label={`Links of ${id}`}>
         <span>Cut from</span>
@@ -119,6 +155,7 @@ export function NodeControls({ run, act, selected: id, select }: NodeOptions): V
         <span>All nodes</span>
         {toggle("Pre-vote", "pre-vote", options.preVote)}
         {toggle("Check-quorum", "check-quorum", options.checkQuorum)}
+        <SplitVote run={run} act={act} />
       </div>
     </section>
   );
@@ -140,7 +177,12 @@ export function Messages({ run, act, pause }: ControlOptions & { readonly pause:
         {flights.length === 0 && <li class="muted">None at the moment.</li>}
         {flights.map(({ number, message, dueMs }) => (
           <li key={number}>
-            <code class={messageClass(message)}>{messageText(message)}</code>
+            <details>
+              <summary>
+                <code class={messageClass(message)}>{messageText(message)}</code>
+              </summary>
+              <MessageFields message={message} />
+            </details>
             <small>in {((dueMs - run.group.nowMs) / 1000).toFixed(1)} s</small>
             <Button press={() => remove(`deliver ${number}`)}>Deliver</Button>
             <Button press={() => act(`delay ${number} ${delayMs}`)}>Delay</Button>

@@ -6,7 +6,7 @@ import type { BrokenRule } from "../engine/broken-rules.ts";
 import { type Plan, startOf, withFreePlay } from "../run/plan.ts";
 import type { Story } from "../run/story.ts";
 import { type Playback, usePlayback } from "./playback.ts";
-import { Legend, Ring } from "./ring.tsx";
+import { Stage } from "./stage.tsx";
 import { Clients, GroupLogs, Verdict } from "./state.tsx";
 import { Button, Messages, NodeControls } from "./takeover.tsx";
 import { Glossary, openGlossary } from "./glossary.tsx";
@@ -26,7 +26,7 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
   const [choice, select] = useState("");
   const selected = run.group.ids.includes(choice) ? choice : (run.group.ids[0] ?? "");
   const { shows } = run;
-  const act = (command: string): void => show(run.with(command));
+  const act = (...commands: string[]): void => show(run.with(...commands));
   const jump = (plan: Plan | null, reason?: string): void => {
     setPlaying(false);
     if (plan !== null) show(plan, reason);
@@ -49,7 +49,7 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
     <>
       <header>
         <h1>
-          Raft laboratory <small>how servers agree, shown on durable-raft's real core</small>
+          Raft laboratory <small>how servers agree, on durable-raft's code</small>
         </h1>
         <Choices stories={stories} playback={playback} jump={jump} />
         <Button press={openGlossary}>Glossary</Button>
@@ -73,18 +73,15 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
           )}
           <Transport stories={stories} playback={playback} jump={jump} />
         </section>
-        <section class={shows("log") ? "card stage" : "card stage alone"} aria-label="Nodes">
-          <Ring scene={scene} shows={shows} selected={selected} select={select} />
-          <Legend shows={shows} />
-        </section>
+        <Stage run={run} scene={scene} act={act} selected={selected} select={select} />
         {shows("log") && (
           <section class="card record" aria-label="Logs">
             <GroupLogs scene={scene} shows={shows} selected={choice} />
-            {shows("consensus") && <Verdict scene={scene} />}
+            {shows("take over") && <Verdict scene={scene} />}
             {shows("commit") && <Clients scene={scene} />}
           </section>
         )}
-        {shows("consensus") && (
+        {shows("take over") && (
           <>
             <NodeControls run={run} act={act} selected={selected} select={select} />
             <Messages run={run} act={act} pause={() => setPlaying(false)} />
@@ -94,7 +91,7 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
             </details>
           </>
         )}
-        <Glossary isOpen={shows("consensus")} />
+        <Glossary isOpen={shows("take over")} />
       </main>
     </>
   );

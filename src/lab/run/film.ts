@@ -6,7 +6,7 @@
  */
 
 import type { Message } from "../../raft/message.ts";
-import { client, type Scene, type Trip } from "./scene.ts";
+import type { Scene, Trip } from "./scene.ts";
 
 const travelMs = 1000;
 const heartbeatTravelMs = 500;
@@ -61,15 +61,15 @@ export class Film {
       const pending = this.journeys.get(trip.message ?? trip) ?? this.begin(trip, 0);
       pending.rest = trip.progress;
     }
-    for (const [at, { node, answer }] of scene.requests.entries()) {
+    for (const [at, { client, node, answer }] of scene.requests.entries()) {
       if (answer !== null && answer !== this.last.requests[at]?.answer) this.carry(node, client, answer);
     }
     this.frames.push({ atMs: this.nowMs, scene });
     this.last = scene;
   }
 
-  /** Lets a request of the client travel before the next event. */
-  request(node: string, label: string): void {
+  /** Lets a request of a client travel before the next event. */
+  request(client: string, node: string, label: string): void {
     this.carry(client, node, label);
     this.wait(travelMs);
   }

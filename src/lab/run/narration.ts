@@ -83,7 +83,7 @@ const ruleSentences: Readonly<Record<string, string>> = {
 /** How to see the harm of each broken rule, in a group that has a leader. */
 export const hints: Readonly<Record<BrokenRule, string>> = {
   "count-replicas":
-    "The harm takes three changes of leader in an exact order. Open the story “Figure 8 (d)”, choose this rule there, and step to its end.",
+    "The harm takes three changes of leader in an exact order. Open the story “figure 8 (d)”, choose this rule there, and step to its end.",
   "outdated-log":
     "Switch pre-vote and check-quorum off. Cut a follower from all, write at the leader, and wait for the commit. Pause, crash the leader, heal all links, time that follower out, and play.",
   "forget-vote":

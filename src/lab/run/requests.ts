@@ -4,7 +4,11 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { ScenarioGroup } from "../engine/scenario-group.ts";
 import { commandText } from "../engine/wording.ts";
 
+/** The names of the clients. No node has one, because their names have at most three characters. */
+export const clients = ["client", "client 2"] as const;
+
 export interface ClientRequest {
+  readonly client: string;
   readonly name: string;
   /** The node that has the request. */
   readonly node: NodeId;
@@ -35,9 +39,18 @@ export class Requests {
   private readonly writes: Write[] = [];
   private reads: Read[] = [];
 
+  /** While the first client waits for another node, the second one asks. */
+  clientAt(node: NodeId): string {
+    const last = this.all.findLast(({ client }) => client === clients[0]);
+    // A client is not told that its write can no longer be committed.
+    const isWaiting = last?.state === "waiting" || (last?.answer === null && last.name.startsWith("Write"));
+    return clients[isWaiting && last.node !== node ? 1 : 0];
+  }
+
   write(node: NodeId, data: string, index: number): void {
     const text = "is not committed, so its client has no answer";
     const write: Write = {
+      client: this.clientAt(node),
       name: `Write ${data}`,
       node,
       state: "waiting",
@@ -57,13 +70,21 @@ export class Requests {
   }
 
   refuse(node: NodeId, name: string): void {
-    this.all.push({ name, node, state: "refused", text: `is refused by ${node}`, answer: "no" });
+    this.all.push({
+      client: this.clientAt(node),
+      name,
+      node,
+      state: "refused",
+      text: `is refused by ${node}`,
+      answer: "no",
+    });
   }
 
   read(group: ScenarioGroup, node: NodeId, context: number): void {
     const committed = this.writes.filter(({ commitTerm }) => commitTerm !== null);
     const newestIndex = Math.max(0, ...committed.map(({ index }) => index));
     const read: Read = {
+      client: this.clientAt(node),
       name: `Read at ${node}`,
       node,
       state: "waiting",

@@ -102,9 +102,9 @@ export class Run implements Audience {
   }
 
   /** Returns the plan in which the visitor does this now. It replaces the actions that had been planned for later. */
-  with(command: string): Plan {
+  with(...commands: string[]): Plan {
     const atMs = this.plan.atMs ?? 0;
-    return { ...this.plan, atMs, actions: [...this.performed, { atMs, command }] };
+    return { ...this.plan, atMs, actions: [...this.performed, ...commands.map((command) => ({ atMs, command }))] };
   }
 
   get scene(): Scene {
@@ -223,7 +223,9 @@ export class Run implements Audience {
     const { name, plain } = wordsOf(command);
     const [node = "", value = ""] = plain;
     if (name === "start-over") this.requests = new Requests();
-    if (name === "propose" || name === "read") this.film?.request(node, name === "read" ? "read" : `write ${value}`);
+    if (name === "propose" || name === "read") {
+      this.film?.request(this.requests.clientAt(node), node, name === "read" ? "read" : `write ${value}`);
+    }
     perform(this.group, command, input);
     this.command = "";
     if (this.group.ids.length > limits.nodes) throw new Error(`a group has at most ${limits.nodes} nodes here`);

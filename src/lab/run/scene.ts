@@ -10,9 +10,6 @@ import type { Look, ScenarioGroup } from "../engine/scenario-group.ts";
 import { commandText } from "../engine/wording.ts";
 import { type ClientRequest, valueOf } from "./requests.ts";
 
-/** The client's name as the end of a trip. No node has it, because their names have at most three characters. */
-export const client = "client";
-
 export interface NodeView extends Look {
   readonly id: NodeId;
   /** The role or fault, in a word. Membership is as the node itself knows it. */
@@ -26,7 +23,7 @@ export interface NodeView extends Look {
   readonly followers: ReadonlyMap<NodeId, { readonly nextIndex: number; readonly matchIndex: number }>;
 }
 
-/** A message on its way between two nodes, or between a node and the client. */
+/** A message on its way between two nodes, or between a node and a client. */
 export interface Trip {
   /** Null for a message of the client. */
   readonly message: Message | null;

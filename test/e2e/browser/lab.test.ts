@@ -136,10 +136,38 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
     await expect.poll(() => count(".ring .leader .ballot.granted"), patience).toBe(2);
     await press(page, "Back");
     await expect.poll(() => count(".ring .candidate"), patience).toBe(1);
-    await page.goto(`${address}#story=lesson&scene=${stepOf("lesson", "*next index*") + 1}`);
-    await expect.poll(() => page.locator("[data-node=S3] .progress").allTextContents(), patience).toEqual(["1", "3"]);
-    expect(await page.locator(".ring .value").allTextContents()).toEqual(["value 5", "value 5"]);
-    expect(await page.locator(".ring .client").textContent()).toContain("write 5: ok");
+    await page.goto(`${address}#story=lesson&scene=${stepOf("lesson", "A second client") + 1}`);
+    const texts = (selector: string) => page.locator(selector).allTextContents();
+    await expect.poll(() => texts(".ring .value"), patience).toEqual(["value 9", "value 5", "value 9"]);
+    expect(await texts(".ring .client text")).toEqual(["client", "write 7: no ok", "client 2", "write 9: ok"]);
+    await page.goto(`${address}#story=figure-7&scene=${stepOf("figure-7", "*next index*") + 1}`);
+    await expect.poll(() => texts("[data-node=a] .progress"), patience).toEqual(["0", "11"]);
+  });
+
+  test("opens the fields of a message and of a node on a click, and acts at that node", async () => {
+    const page = await open(`${address}#story=lesson&scene=${stepOf("lesson", "The client writes 5, and") + 1}`, phone);
+    const fields = async (name: string) =>
+      (await page.getByRole("dialog", { name }).locator("dl").innerText()).replaceAll(/\s+/g, " ");
+    await page.locator(".ring .message").first().click();
+    expect(await fields("AppendEntries")).toBe(
+      "from S1 to S2 term 1 prevLogIndex 1 prevLogTerm 1 entries 5 (term 1) leaderCommit 1",
+    );
+    await press(page, "Close");
+    await page.locator(".ring .leader").click();
+    expect(await fields("S1")).toContain("currentTerm 1 votedFor S1 lastLogIndex 2 commitIndex 1");
+    await page.getByRole("dialog").getByRole("button", { name: "Crash" }).click();
+    await expect.poll(() => textOf(page, ".sentence"), patience).toContain("S1 crashes");
+  });
+
+  test.each([0, 12_000])("splits the vote after %i ms of free play, so that its term gets no leader", async (atMs) => {
+    const page = await open(`${address}#story=free-5&at=${atMs}`);
+    expect(await page.locator(".ring .leader").count()).toBe(atMs === 0 ? 0 : 1);
+    await press(page, "Split the vote");
+    await expect.poll(() => page.locator(".ring .candidate").count(), patience).toBe(5);
+    const later = await open(page.url().replace(`at=${atMs}`, `at=${atMs + 2000}`));
+    expect([await later.locator(".ring .leader").count(), await later.locator(".flights li code").count()]).toEqual([
+      0, 0,
+    ]);
   });
 
   test("removes a member", async () => {
