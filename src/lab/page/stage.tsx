@@ -8,7 +8,7 @@ import { contentOf } from "../engine/wording.ts";
 import type { Scene } from "../run/scene.ts";
 import { MessageFields, NodeFields } from "./fields.tsx";
 import { Legend, Ring } from "./ring.tsx";
-import { Button, NodeActions, type NodeOptions } from "./takeover.tsx";
+import { Button, NodeActions, type SelectionOptions } from "./takeover.tsx";
 
 interface Card {
   readonly subject: NodeId | Message;
@@ -18,7 +18,7 @@ interface Card {
 
 const cardWidth = 184;
 
-export function Stage({ run, scene, act, selected, select }: NodeOptions & { readonly scene: Scene }): VNode {
+export function Stage({ run, scene, act, selected, select }: SelectionOptions & { readonly scene: Scene }): VNode {
   const { shows, plan } = run;
   const stage = useRef<HTMLElement>(null);
   const [card, setCard] = useState<Card | null>(null);

@@ -44,7 +44,7 @@ interface ControlOptions {
   readonly act: (...commands: string[]) => void;
 }
 
-export interface NodeOptions extends ControlOptions {
+export interface SelectionOptions extends ControlOptions {
   readonly selected: NodeId;
   readonly select: (id: NodeId) => void;
 }
@@ -83,7 +83,7 @@ function SplitVote({ run: { group }, act }: ControlOptions): VNode {
   );
 }
 
-export function NodeControls({ run, act, selected: id, select }: NodeOptions): VNode {
+export function NodeControls({ run, act, selected: id, select }: SelectionOptions): VNode {
   const { group } = run;
   const { log, options } = group.raft(id);
   const isDown = group.isDown(id);
