@@ -50,7 +50,7 @@ async function run(commit: string): Promise<void> {
   const options = [`--maxWorkers=${availableParallelism()}`, ...files];
   const { passed, failures } = await runVitest(options, { cwd: folder, variables });
 
-  const steps = readFileSync(join(projectPath, "docs/operate/upgrading.md"), "utf8");
+  const steps = readFileSync(join(projectPath, "UPGRADING.md"), "utf8");
   const { explained, open } = account(failures, differences, steps);
   for (const line of explained) console.log(`≠ ${line}`);
   for (const line of open) console.log(`✗ ${line}`);

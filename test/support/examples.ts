@@ -11,6 +11,7 @@ export const pages = [
   "README.md",
   "CONTRIBUTING.md",
   "CHANGELOG.md",
+  "UPGRADING.md",
   ...readdirSync(resolve(projectPath, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md") && !/^(?:template|examples)\b/.test(name))
     .map((name) => `docs/${name}`),

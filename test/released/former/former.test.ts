@@ -31,6 +31,6 @@ test("a failure stays open if it has no reason, or if the upgrade steps do not n
 });
 
 test("the upgrade steps name each corrected result that fails a released test", () => {
-  const steps = readFileSync(`${projectPath}/docs/operate/upgrading.md`, "utf8").replaceAll(/\s+/g, " ");
+  const steps = readFileSync(`${projectPath}/UPGRADING.md`, "utf8").replaceAll(/\s+/g, " ");
   expect(differences.filter((one) => "step" in one && !steps.includes(one.step))).toEqual([]);
 });
