@@ -36,9 +36,10 @@ const resolutions = [
   { module: "nodenext", moduleResolution: "nodenext" },
 ];
 
-const library = readBlocks("docs/replicate/state-machines.md");
+const library = readBlocks("docs/raft/state-machines.md");
 const isProgram = ({ text }: Block): boolean => text.includes("export default");
 const counter = library.find((block) => block.language === "ts" && isProgram(block));
+const counterSettings = library.find(({ language }) => language === "toml");
 const store = readFileSync(resolve(projectPath, "docs/template/store/src/worker.ts"), "utf8");
 const binding = readBlocks("docs/reference/binding.md");
 const programsOf = (page: string): Block[] => readBlocks(page).filter(({ language }) => language === "ts");
@@ -90,7 +91,7 @@ async function tryNewest(project: Project, source: string): Promise<void> {
   const shipped = readFileSync(join(project.folder, "node_modules/durable-raft/wrangler.toml"), "utf8");
   const settings = shipped.replace(/^\[assets\]\n(?:.+\n)+/m, "");
   const programs = [
-    { name: "counter", text: counter?.text ?? "", settings: settings.replaceAll("KeyValueNode", "CounterNode") },
+    { name: "counter", text: counter?.text ?? "", settings: counterSettings?.text ?? "" },
     { name: "store", text: store, settings },
   ];
   for (const { name, text, settings: own } of programs) {

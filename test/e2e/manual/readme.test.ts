@@ -202,7 +202,7 @@ test("the examples are found", () => {
   const references = ["http", "http-coordination", "http-admin", "errors", "raftctl", "etcd"];
   const expected = [
     "README.md",
-    "docs/replicate/state-machines.md",
+    "docs/raft/state-machines.md",
     ...references.map((name) => `docs/reference/${name}.md`),
     ...transcripts,
   ];
