@@ -3,6 +3,7 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { clientPrograms, pages, readBlocks } from "../../test/support/examples.ts";
+import { recipeModules } from "../../test/support/recipes.ts";
 import { projectPath } from "../lib/deployment.ts";
 import type { Project } from "./project.ts";
 
@@ -32,6 +33,7 @@ export async function compileManual(project: Project, resolutions: readonly (key
     filter: (path) => !path.endsWith("tsconfig.json") && !path.endsWith("editor"),
   });
   for (const { name, program } of clientPrograms()) project.write(`clients/${name}.ts`, program);
+  for (const { name, text } of recipeModules) project.write(`clients/${name}`, text);
   project.write("clients/body.ts", bytesAsBody);
   const compile = async (include: readonly string[], options: object): Promise<void> => {
     project.write("tsconfig.json", JSON.stringify({ compilerOptions: { ...strict, ...options }, include }));

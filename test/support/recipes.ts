@@ -1,28 +1,22 @@
-/** Loads the code of a recipe from its page, so that a test runs what a reader pastes. */
+/** The files of the recipes, which a reader copies into a project. */
 
-import { compileFunction } from "node:vm";
-import { transformSync } from "esbuild";
-import type { RaftClient } from "../../src/client/index.ts";
-import { readBlocks } from "./examples.ts";
+import { readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { projectPath } from "./source-tree.ts";
 
-/** The blocks of a page that together are one module. */
-export function recipeText(page: string, blockCount: number): string {
-  return readBlocks(`docs/build/${page}.md`)
-    .filter(({ language }) => /^(?:ts|typescript)$/.test(language))
-    .slice(0, blockCount)
-    .map(({ text }) => text)
-    .join("\n");
-}
+const read = (path: string): string => readFileSync(join(projectPath, "docs/examples", path), "utf8");
 
-/** Returns a function that runs the module with a client as the result of its `connect`, and returns the named functions. */
-export function loadRecipe<Functions>(
-  page: string,
-  blockCount: number,
-  names: readonly (keyof Functions & string)[],
-): (raft: RaftClient) => Functions {
-  const source = `${recipeText(page, blockCount).replaceAll(/^import .*\n/gm, "")}\nreturn { ${names.join()} };`;
-  const run = compileFunction(transformSync(source, { loader: "ts" }).code, ["connect"]) as (
-    connect: () => RaftClient,
-  ) => Functions;
-  return (raft) => run(() => raft);
-}
+/** The modules that the page of recipes imports. They need no types of Workers. */
+export const recipeModules = ["accounts/accounts.ts", "jobs/queue.ts"].map((path) => ({
+  name: basename(path),
+  text: read(path),
+}));
+
+/** All files, each with its path below `docs/examples`. */
+export const recipeFiles = [
+  "accounts/accounts.ts",
+  "jobs/queue.ts",
+  "jobs/worker.ts",
+  "files/files.ts",
+  "files/worker.ts",
+].map((path) => ({ path, text: read(path) }));

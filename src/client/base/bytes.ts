@@ -32,7 +32,7 @@ export function lengthOf(value: Bytes): number {
 /** Call it before a value is copied or encoded. That takes several times its size, and a Worker has 128 MB. */
 export function checkValueBytes(bytes: number, subject = "`value`"): void {
   if (bytes <= maxValueBytes) return;
-  const advice = "For a value above 1 MiB, use R2: see docs/build/large-files.md.";
+  const advice = "For a value above 1 MiB, use R2: see docs/build/recipes.md#keep-large-files-in-r2.";
   throw new RaftError("too_large", `${subject} must be at most ${maxValueBytes} bytes long. ${advice}`);
 }
 

@@ -114,7 +114,7 @@ test.each([
   ["a dry run", backup, ["--dry-run"], 0, /would result in: 12 keys created/],
   ["a missing end", backup.subarray(0, backup.lastIndexOf(0x0a, -2)), [], 1, /truncated/],
   ["an altered value", backup.with(1_100_000, 0x77), [], 1, /altered/],
-  ["large values", large, ["--accept-loss"], 1, /"img\/hero", "img\/map".*--skip-large.*large-files\.md/],
+  ["large values", large, ["--accept-loss"], 1, /"img\/hero", "img\/map".*--skip-large.*recipes\.md/],
   ["a value above the proxy's limit", sized({ a: 1, b: 1.2e6 }), [], 1, /Raise its limit/],
   ["an empty dump", "{}", [], 0, /no keys.*--remote/],
   ["nulls", '{"a":null,"b":{"value":null}}', [], 0, /2 skipped.*null.*"a", "b"/s],

@@ -174,7 +174,10 @@ test("the refusal of a large value names the recipe, as it does in the import of
     ["import", file],
   ]) {
     const run = createProgram().parseAsync([...words, "--url", url, "--json"], { from: "user" });
-    await expect(run).rejects.toHaveProperty("hint", expect.stringContaining("docs/build/large-files.md"));
+    await expect(run).rejects.toHaveProperty(
+      "hint",
+      expect.stringContaining("docs/build/recipes.md#keep-large-files-in-r2"),
+    );
   }
 });
 

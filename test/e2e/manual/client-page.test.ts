@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleWorker } from "../../../src/local/bundle.ts";
 import { type LocalCluster, startProjectCluster } from "../../support/project-cluster.ts";
 import { clientPrograms, exampleHost, patternOf } from "../../support/examples.ts";
+import { recipeModules } from "../../support/recipes.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const programs = clientPrograms();
@@ -21,6 +22,7 @@ beforeAll(async () => {
   folder = mkdtempSync(resolve(projectPath, ".wrangler/client-"));
   // Each program would otherwise strip the types of the whole client again.
   writeFileSync(join(folder, "client.js"), await bundleWorker("src/client/index.ts"));
+  for (const { name, text } of recipeModules) writeFileSync(join(folder, name), text);
   cluster = await startProjectCluster();
 });
 
@@ -38,7 +40,11 @@ test.each(programs)("$page prints what it shows", async ({ name, program }) => {
   const comments = [...program.matchAll(/console\.log\(.*\/\/ (.+)$|^\/\/ (.+)$/gm)];
   const expected = comments.map(([, one, other]) => one ?? other);
   expect(expected).not.toEqual([]);
-  const local = program.replaceAll('"durable-raft/client"', '"./client.js"').replaceAll(exampleHost, cluster.url.host);
+  // A project's bundler finds the TypeScript file of a recipe under the name with `.js`, and Node does not.
+  const local = program
+    .replaceAll(/(from "\.\/\w+)\.js"/g, '$1.ts"')
+    .replaceAll('"durable-raft/client"', '"./client.js"')
+    .replaceAll(exampleHost, cluster.url.host);
   writeFileSync(join(folder, `${name}.ts`), local);
   const { stdout } = await promisify(execFile)(process.execPath, ["--no-warnings", join(folder, `${name}.ts`)]);
   expect(stdout.trim()).toMatch(patternOf(expected.join("\n")));

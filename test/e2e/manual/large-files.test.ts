@@ -1,4 +1,4 @@
-/** Runs the Worker of docs/build/large-files.md in workerd, and tests that the refusals of large values lead to that page. */
+/** Runs the Worker of docs/examples/files in workerd, and tests that the refusals of large values lead to its recipe. */
 
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -6,17 +6,16 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../../src/client/index.ts";
 import { type LocalCluster, startProjectCluster } from "../../support/project-cluster.ts";
-import { recipeText } from "../../support/recipes.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** Gives the page's Worker its bucket, and adds routes for what a test can do only inside workerd. */
+/** Gives the recipe's Worker its bucket, and adds routes for what a test can do only inside workerd. */
 const entry = `
-import worker from "./recipe.ts";
+import worker from "../../docs/examples/files/worker.ts";
 import { connect } from "../../src/client/index.ts";
-export { KeyValueNode, KvNamespace, Raft } from "./recipe.ts";
+export { KeyValueNode, KvNamespace, Raft } from "../../docs/examples/files/worker.ts";
 
 export default {
   async fetch(request, given, ctx) {
@@ -43,10 +42,6 @@ let cluster: LocalCluster;
 beforeAll(async () => {
   mkdirSync(join(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(join(projectPath, ".wrangler/large-files-"));
-  const recipe = recipeText("large-files", Infinity)
-    .replaceAll('"durable-raft"', '"../../src/index.ts"')
-    .replace('"durable-raft/client"', '"../../src/client/index.ts"');
-  writeFileSync(join(folder, "recipe.ts"), recipe);
   writeFileSync(join(folder, "entry.js"), entry);
   cluster = await startProjectCluster({ entry: join(folder, "entry.js") });
 });
@@ -124,7 +119,7 @@ test("each refusal of a large value names the page, also if the whole request is
     longBatch: await (await send("/v1/batch", { method: "POST", body: value.repeat(16) })).text(),
   };
   const others = Object.entries(messages).filter(
-    ([, text]) => !JSON.stringify(text).includes("docs/build/large-files.md"),
+    ([, text]) => !JSON.stringify(text).includes("docs/build/recipes.md#keep-large-files-in-r2"),
   );
   expect(others).toEqual([]);
 });

@@ -20,7 +20,7 @@ import {
 import { isLong } from "../../support/extent.ts";
 import { compileFolder, compileInNewProject } from "../../support/page-programs.ts";
 import { buildRaftctl } from "../../support/raftctl.ts";
-import { recipeText } from "../../support/recipes.ts";
+import { recipeFiles, recipeModules } from "../../support/recipes.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 let folder: string;
@@ -161,6 +161,7 @@ function writePrograms(path: string): void {
   }
   // client-page.test.ts and binding-page.test.ts run these.
   for (const { name, program } of clientPrograms()) writeFileSync(join(path, `${name}.ts`), program);
+  for (const { name, text } of recipeModules) writeFileSync(join(path, name), text);
   writeFileSync(join(path, "binding.ts"), bindingProgram);
 }
 
@@ -169,17 +170,15 @@ test("the programs of all pages compile", () => {
 });
 
 test("the Workers and recipes of the manual compile in a new project", async () => {
-  // The Workers of these pages need the packages of `cf` or a framework, or span several blocks.
-  const ordinary = pages.filter((page) => !/(?:cf|frameworks|job-queue|large-files)\.md$/.test(page));
+  // The Workers of these pages need the packages of `cf` or a framework.
+  const ordinary = pages.filter((page) => !/(?:cf|frameworks)\.md$/.test(page));
   const blocks = [...ordinary, "docs/template/store/README.md"].flatMap((page) =>
     readBlocks(page)
       .filter(({ language }) => /^(?:ts|typescript)$/.test(language))
       .filter(({ text }) => /^docs\/(?:start|template)\//.test(page) || /^import [^]*^export default/m.test(text))
       .map(({ line, text }) => [`src/${page}-${line}.ts`, text] as const),
   );
-  const recipes = ["unique-lookup", "job-queue", "large-files"].map(
-    (name) => [`src/${name}.ts`, recipeText(name, Infinity)] as const,
-  );
+  const recipes = recipeFiles.map(({ path, text }) => [`src/${path}`, text] as const);
   // The file of `wrangler types` must count. Here it has no `Env`, because the examples must compile without it.
   const generated = {
     "worker-configuration.d.ts": "type Generated = 1;",

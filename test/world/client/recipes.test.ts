@@ -1,13 +1,15 @@
-/** Runs the longer recipes of the manual from their pages, with races and faults, in virtual time. */
+/** Runs the longer recipes of the manual with races and faults, in virtual time. */
 
 import { compileFunction } from "node:vm";
 import { assert, describe, expect, test } from "vitest";
 import { z } from "zod";
-import { type RaftClient, RaftAdmin, RaftError, type Transaction } from "../../../src/client/index.ts";
+import { accountsOf } from "../../../docs/examples/accounts/accounts.ts";
+import { filesOf } from "../../../docs/examples/files/files.ts";
+import { type Job, queueOf } from "../../../docs/examples/jobs/queue.ts";
+import { type RaftClient, RaftAdmin, RaftError } from "../../../src/client/index.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { extent, seeds } from "../../support/extent.ts";
-import { loadRecipe } from "../../support/recipes.ts";
 import { inScene, Scene } from "./calls-scene.ts";
 import { day, hour, inProject, minute } from "../world.ts";
 
@@ -55,44 +57,39 @@ async function contentOf(raft: RaftClient, prefix: string): Promise<Record<strin
 }
 
 describe("the unique lookup", () => {
-  const accountsOf = loadRecipe<{
-    createAccount(id: string, account: { email: string }): Promise<string>;
-    changeEmail(id: string, email: string): Promise<string>;
-    deleteAccount(id: string): Promise<void>;
-    findByEmail(email: string): Promise<{ id: string; email: string } | null>;
-  }>("unique-lookup", 1, ["createAccount", "changeEmail", "deleteAccount", "findByEmail"]);
-
   test("gives an address to one of six callers, who keeps it in another spelling", () =>
     inScene(async (scene, raft) => {
-      const results = await scene.together(6, (own, at) => accountsOf(own).createAccount(`${at}`, { email: "a@x" }));
+      const results = await scene.together(6, (own, at) =>
+        accountsOf(own).createAccount(`${at}`, { email: "a@x", name: "Ada" }),
+      );
       expect(results.toSorted()).toEqual(["created", ...Array.from({ length: 5 }, () => "taken")]);
       const [accounts, id] = [accountsOf(raft), `${results.indexOf("created")}`];
-      expect(await accounts.createAccount(id, { email: "a@x" })).toBe("exists");
+      expect(await accounts.createAccount(id, { email: "a@x", name: "Ada" })).toBe("exists");
       expect(await accounts.changeEmail(id, "A@x")).toBe("changed");
-      expect(await accounts.findByEmail("a@X")).toEqual({ id, email: "A@x" });
+      expect(await accounts.findByEmail("a@X")).toEqual({ id, email: "A@x", name: "Ada" });
     }));
 
   test("takes the composed and the decomposed form of an address for the same", () =>
     inScene(async (_, raft) => {
       const create = (id: string, form: string) =>
-        accountsOf(raft).createAccount(id, { email: "Zoë@x".normalize(form) });
+        accountsOf(raft).createAccount(id, { email: "Zoë@x".normalize(form), name: "Ada" });
       expect([await create("1", "NFC"), await create("2", "NFD")]).toEqual(["created", "taken"]);
     }));
 
   test("has one account for each address after the page's restore", () =>
     inScene(async ({ project }, raft) => {
       const accounts = accountsOf(raft);
-      await accounts.createAccount("1", { email: "a@x" });
+      await accounts.createAccount("1", { email: "a@x", name: "Ada" });
       expect(await project.trigger()).toBeNull();
       await accounts.deleteAccount("1");
-      await accounts.createAccount("2", { email: "a@x" });
+      await accounts.createAccount("2", { email: "a@x", name: "Ada" });
       await new RaftAdmin(raft).restore({ into: "default", only: "account", exact: true });
-      expect(await contentOf(raft, "account")).toEqual({ "-emails/a@x": "1", "s/1": '{"email":"a@x"}' });
+      expect(await contentOf(raft, "account")).toEqual({ "-emails/a@x": "1", "s/1": '{"email":"a@x","name":"Ada"}' });
     }));
 
   test("lets one of three accounts change to an address, and leaves the others as they were", () =>
     inScene(async (scene, raft) => {
-      for (const id of "012") await accountsOf(raft).createAccount(id, { email: `${id}@x` });
+      for (const id of "012") await accountsOf(raft).createAccount(id, { email: `${id}@x`, name: "Ada" });
       const results = await scene.together(3, (own, at) => accountsOf(own).changeEmail(`${at}`, "new@x"));
       expect(results.toSorted()).toEqual(["changed", "taken", "taken"]);
       const owners = results.map((result, at) => [result === "changed" ? "new@x" : `${at}@x`, `${at}`]);
@@ -107,7 +104,7 @@ describe("the unique lookup", () => {
         const accounts = accountsOf(withAmbiguousErrors(own, scene));
         for (let round = 0; round < extent({ share: 8, all: 30 }); round += 1) {
           const [id, email] = [`${random.below(4)}`, `${random.below(3)}@x`];
-          const create = () => accounts.createAccount(id, { email });
+          const create = () => accounts.createAccount(id, { email, name: "Ada" });
           const change = () => accounts.changeEmail(id, email);
           const calls = [create, create, change, change, () => accounts.deleteAccount(id)];
           results.add(await repeated<unknown>(calls[random.below(calls.length)]!));
@@ -125,15 +122,6 @@ describe("the unique lookup", () => {
 });
 
 describe("the job queue", () => {
-  interface Job {
-    readonly id: string;
-    readonly payload: unknown;
-    readonly attempts: number;
-  }
-  const queueOf = loadRecipe<{
-    enqueue(tx: Transaction, payload: unknown, delayMs?: number): Promise<void>;
-    runJobs(handle: (job: Job) => Promise<void>): Promise<void>;
-  }>("job-queue", 1, ["enqueue", "runJobs"]);
   const add = (raft: RaftClient, payload: string, delayMs?: number) =>
     repeated(() => raft.transaction((tx) => queueOf(raft).enqueue(tx, payload, delayMs), { idempotencyKey: payload }));
   const failedJobs = async (raft: RaftClient) =>
@@ -242,12 +230,6 @@ test("the snippet that pads numeric keys gives a collection all of them in order
   }));
 
 describe("large files", () => {
-  const filesOf = loadRecipe<{
-    putFile(bucket: R2Bucket, name: string, body: string, options?: object): Promise<void>;
-    serveFile(bucket: R2Bucket, name: string, asked: Headers): Promise<Response>;
-    sweepFiles(bucket: R2Bucket): Promise<void>;
-  }>("large-files", 2, ["putFile", "serveFile", "sweepFiles"]);
-
   /** Lists two objects a page, and deletes one by its key. Its objects have their text as `body`. */
   function filesBucket(before?: () => unknown): R2Bucket {
     const bucket = fakeBucket(before);

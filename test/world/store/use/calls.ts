@@ -1,11 +1,12 @@
 /** The ordinary calls of the client and of etcd's API, and the rows that each takes on all nodes. */
 
+import { queueOf } from "../../../../docs/examples/jobs/queue.ts";
 import { KeyValueMachine } from "../../../../src/kv/machine.ts";
 import { RowCount, RowMeter } from "../../../support/row-meter.ts";
 import { restMs } from "../../benchmark/scenes.ts";
 import { inProject } from "../../world.ts";
 import { useStore } from "./ageing.ts";
-import { items, queueOf, runJob, Store } from "./store.ts";
+import { items, runJob, Store } from "./store.ts";
 
 /** `recent` is a revision that is a few writes old. A call leaves the live keys of `items/` as they were. */
 type Call = (store: Store, recent: number) => Promise<unknown>;

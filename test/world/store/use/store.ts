@@ -1,18 +1,11 @@
 /** A new project's store with its callers: an application, a tenant with a quota, a client of etcd and the manual's job queue. */
 
-import { connect, type RaftClient, type Transaction } from "../../../../src/client/index.ts";
-import { loadRecipe } from "../../../support/recipes.ts";
+import { queueOf } from "../../../../docs/examples/jobs/queue.ts";
+import { connect, type RaftClient } from "../../../../src/client/index.ts";
 import type { Client } from "../../../system/client.ts";
 import type { Reply, World } from "../../world.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
-
-interface Queue {
-  enqueue(this: void, tx: Transaction, payload: unknown): Promise<void>;
-  claimNext(): Promise<{ readonly key: string } | "idle" | "failed">;
-}
-
-export const queueOf = loadRecipe<Queue>("job-queue", 1, ["enqueue", "claimNext"]);
 
 /** Adds a job, claims it and deletes it. */
 export async function runJob(raft: RaftClient): Promise<void> {
