@@ -1,4 +1,19 @@
-/** Keeps the target's record of a restore from before its first key until its end, because a backup may save a part of its keys. */
+/**
+ * Keeps the target's record of a restore from before its first key until its end, because a backup may save a part of
+ * its keys.
+ *
+ * Suppose that a restore of revision 900 fails at revision 905, with 400 of its 1,000 keys written. Nothing in the keys
+ * shows that 600 are missing, and the next backup looks complete. So the restore adds a record before its first write,
+ * and notes the 905 in it when it fails. From that record, `plan.ts` learns which state a repetition needs, and that
+ * any write after 905 is the application's.
+ *
+ * A record that stays too long does harm too. If the restore had failed without changing anything, the same command
+ * three weeks later would count as its repetition, and would go back to revision 900. So such an attempt removes its
+ * record.
+ *
+ * A record must not end too early either. Another restore that takes the group's own newest backup may finish with just
+ * those 400 keys, so it leaves the first record in place.
+ */
 
 import { adding, digestOf, emptyDigest, type RecordMarks, recordsIn, removing } from "../../kv/restore-records.ts";
 import type { Restored } from "../archive/archive.ts";

@@ -1,4 +1,14 @@
-/** Writes a state from an archive to a group, and compares the group with it. */
+/**
+ * Writes a state from an archive to a group, and compares the group with it.
+ *
+ * Suppose that a group at revision 140 is rolled back to revision 100 with `exact`, because a faulty job has filled it
+ * with new keys. If the old values were written first, the full group would refuse them. So the restore first deletes
+ * the keys that revision 100 does not have, then writes, and finally reads everything back.
+ *
+ * Now suppose that the response is lost, the application creates an order at revision 150, and the caller retries.
+ * Revision 100 does not have that order either, so the retry would delete it. To prevent that, all attempts share the
+ * revision at which the first one began, here 140, and none deletes a key that was written after it.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { ApiError } from "../../cluster/base/errors.ts";

@@ -1,4 +1,19 @@
-/** Finds the lifetimes that keys had at a moment of a backup. */
+/**
+ * Finds the lifetimes that keys had at a moment of a backup.
+ *
+ * A restored key must get at least the time that it had left. The difficulty is that a backup has the `Terms` of a
+ * lease, its TTL and its expiry, only as they were at certain times. Suppose that a key is saved at 12:00 with a lease
+ * of one hour, and the state of 12:50 is restored. The saved expiry of 13:00 leaves the key 10 minutes, which can be
+ * too little for two reasons.
+ *
+ * The lease may have been renewed at 12:40, which does not change the key. It then had 50 minutes left. So the restore
+ * takes the first expiry that was recorded from 12:50 on, at the key's next change or else at the next backup. If the
+ * lease was renewed again at 12:55, that expiry is too late, and the key gets its full hour. It never gets too little.
+ *
+ * Or the group may have been down from 12:10 to 12:30. Leases expire by the cluster time, which stops in an outage, so
+ * this one had 30 minutes left. Each file of a backup therefore records how far the cluster time lagged behind the wall
+ * clock, and each expiry is moved by the growth of that lag, here 20 minutes.
+ */
 
 import { leftMsAt } from "../../cluster/store/past-lifetimes.ts";
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
@@ -7,13 +22,7 @@ import { lagGrowthMs, lastReading, type Moment, type Reading } from "../archive/
 import type { Entry, Terms } from "../format/entry.ts";
 import { nameOfLease, readRenewals, renewalsIntactUntilMs } from "../archive/renewals.ts";
 
-/**
- * A backup has the terms of a lease at certain times only. It takes the first terms from the moment on: those at the next
- * change of the key, or else those at the next backup. They are exact, unless the lease was renewed after the moment. Then
- * they give its full time to live. So a key never ends earlier than it would have.
- *
- * Leases end by the cluster time, which stops in an outage. So all terms get the lag of the moment in place of their own.
- */
+/** The leases of one moment, with the expiries that the backup has recorded around it. */
 export class MomentLeases {
   private readonly moment: Moment;
   /** The latest terms up to the next backup, by `nameOfLease`. */
