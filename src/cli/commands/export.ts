@@ -120,9 +120,9 @@ async function exportTo(
     await warnOfReceipts(first, "export");
   }
   if (privateKeys > 0) {
-    const content = "which hold results of once and of transactions, and the names of rate limits";
+    const content = "Private keys hold results of once and of transactions, and the names of rate limits.";
     output.note(
-      `The export includes ${plural(privateKeys, "private key")}, ${content}. --skip-private leaves them out.`,
+      `The export includes ${plural(privateKeys, "private key")}. ${content} --skip-private leaves them out.`,
       "yellow",
     );
   }
