@@ -1,4 +1,4 @@
-/** Does what docs/start/cf.md shows, in a project like that of `cf init`, which has neither Wrangler nor esbuild. */
+/** Does what docs/start/existing-project.md shows for a project like that of `cf init`, without Wrangler or esbuild. */
 
 import { readBlocks } from "../../test/support/examples.ts";
 import { addStore, checkVisit, manifestWith } from "./added.ts";
@@ -6,7 +6,21 @@ import type { Project } from "./project.ts";
 import type { Check } from "./templates.ts";
 
 const tools = { "@cloudflare/vite-plugin": "2.0.0-beta.v.12", cf: "1.0.0-beta.28", typescript: "7.0.2", vite: "8.4.6" };
-const [config = "", entry = ""] = readBlocks("docs/start/cf.md").map(({ text }) => text);
+const config = readBlocks("docs/start/existing-project.md").find(({ text }) => text.includes("withStore("))?.text ?? "";
+const entry = `import { env } from "cloudflare:workers";
+import { connect } from "durable-raft/client";
+
+export { KeyValueNode, Raft } from "durable-raft";
+
+const raft = connect();
+
+export default {
+  async fetch() {
+    await raft.increment("visits");
+    return new Response(\`\${env.LABEL} \${await raft.getText("visits")}\`);
+  },
+};
+`;
 const compilerOptions = {
   lib: ["es2024"],
   module: "preserve",

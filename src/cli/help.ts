@@ -18,7 +18,11 @@ A copy that could compact its own --revision is refused. Use backup --revision a
   "sync-kv": `
 CLOUDFLARE_API_TOKEN needs the permission Workers KV Storage Read, or Write for --back.
 CLOUDFLARE_API_BASE_URL replaces the address of the API. Run the command again to resume or to
-catch up. It keeps what your application has written or deleted in the target.`,
+catch up. It keeps what your application has written or deleted in the target.
+
+A key that has changed on both sides or is too large is named, and the exit code is 3. Without the
+state file, every value that differs counts as changed on both sides. If a daily quota of Workers KV
+is used up, the exit code is 4. With --back, a TTL below 60 seconds is raised to 60.`,
   txn: `
 The input has three parts, each ended by an empty line: compares, operations if
 all of them hold, and operations if not:
@@ -40,7 +44,11 @@ fields that --key and --value name. A warning lists the fields that are not stor
 ndjson for the output of get --json, and --format object for an object that only looks like a dump.
 
 Quotes around a cell are removed. Use --quotes keep for the output of sqlite3 -tabs or jq's @tsv. An
-import that fails partway names the line and the number of stored keys, and exits with 6.`,
+import that fails partway names the line and the number of stored keys, and exits with 6.
+
+In YAML and TOML, each top-level member is a key, and a nested value is stored as JSON. YAML's False
+and TRUE become booleans, and TOML's 10_000 and 0xFF decimal numbers. Other unquoted values keep
+their spelling, such as 1.10, dates, and YAML's no and 010. --prefix also renames private keys.`,
   export: `
 In CSV, text that a spreadsheet would run as a formula is escaped, as the column "encoding" shows.
 "ttl_ms" is the remaining TTL, which starts anew at the import. Numbers in metadata must fit a
@@ -59,9 +67,14 @@ all of the file's keys. If keys differ or only some were written, the exit code 
 
 Ctrl-C stops a restore from the bucket, but the server still writes what it has received of a file.
 raftctl then prints the --continue option that completes the restore. In concatenated exports the
-last line of a key counts. With --keep-existing, restore them one by one, the newest first.`,
+last line of a key counts. With --keep-existing, restore them one by one, the newest first.
+
+The output of etcdctl get -w json has no TTLs, so its keys with a lease need --lease-ttl. For an
+etcd snapshot, raftctl needs temporary disk space for the keys, and memory for their names.
+
+With --all-groups, deleted objects are skipped, and with --keep-existing also those that exist.`,
   lock: `
-The command gets the fencing token as RAFT_LOCK_TOKEN, and raftctl forwards signals to it.
+The command gets the fencing token as RAFT_LOCK_TOKEN and ETCD_LOCK_REV. raftctl forwards signals.
 The lock is held until all processes that the command has started have ended.
 The exit code is that of the command. 125: raftctl failed or lost the lock, which
 ends the command. 126 and 127: the command cannot run or was not found.
@@ -73,12 +86,32 @@ Linux without prlimit. Node resets SIGHUP, so use setsid or tmux instead of nohu
 
 With --etcd or a user, lock and elect take keys below both NAME/ and locks/NAME/ or elections/NAME/.
 A user without rights to both gets a warning, and excludes only clients of the etcd API.`,
+  watch: `
+If the command fails, raftctl exits with 1. A value that is too large for ETCD_WATCH_VALUE is in the
+temporary file that RAFTCTL_VALUE_FILE names.`,
+  transfer: `
+The group remembers the node that you name, and no longer moves its leadership towards your callers.
+Without an id, that choice is cleared.`,
+  check: `
+It only asks your groups for their status, and writes to two groups named raftctl-check-*, which it
+deletes at its end. If its process is killed, delete them and their folders in the bucket. An
+admin's token for only those groups is enough, but can't check your groups or the cron trigger.
+
+The exit code is 3 if a test fails. The reports have the server's address, but no token or data.`,
+  report: `
+It needs an admin of all groups, or API_TOKEN while _system is down, but no leader. A part that
+can't be read gets a warning, and the exit code is still 0. The last 100 failed and slow requests
+are missing while the region of the first node in RAFT_MEMBERS is down.`,
+  login: `
+The token is stored in ~/.config/raftctl/settings.json, and is sent only to that server. An address
+without a scheme means http://.`,
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
   objects: `
 The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS. list wakes no object.
 restore first saves the data that it replaces, and only --backup selects that copy.
-If a restore is interrupted, run it again. A time without an offset is local.`,
+If a restore is interrupted, run it again. A time without an offset is local.
+show exits with 4 if the object is unavailable.`,
   members: `
 leave puts each new node in the named region with the fewest voters. New groups still start on
 RAFT_MEMBERS. If replace or leave is interrupted, run it again. An unknown node gives exit code 3.

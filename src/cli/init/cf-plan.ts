@@ -11,7 +11,7 @@ import { firstClassNote, manual, type Plan } from "./plan.ts";
 import { nodeClass } from "./store-settings.ts";
 
 export const cfConfig = "cloudflare.config.ts";
-const guide = `${manual}/start/cf.md`;
+const guide = `${manual}/start/existing-project.md#projects-of-cf`;
 
 /** @param leftover the name of a Wrangler configuration in the same folder */
 export async function planForCf(flags: AddFlags, output: Output, leftover: string | undefined): Promise<Plan> {
