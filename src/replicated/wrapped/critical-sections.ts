@@ -1,9 +1,24 @@
 /**
  * Runs the transactions of a wrapped class and its locks, the callbacks of `blockConcurrencyWhile`, from one queue.
  *
- * As in a plain object, a section begins when the present code has come to its end. So one that is requested while another is open
- * belongs to that one, and all others run one after the other. A transaction is one of the platform, nested in that of its turn. A lock
- * can last for many turns.
+ * Take this code of a user's class, in which `reserve` writes a row and then throws if the seat is taken:
+ *
+ *     await Promise.allSettled([
+ *       this.ctx.storage.transaction(() => reserve("12A")),
+ *       this.ctx.storage.transaction(() => reserve("12B")),
+ *     ]);
+ *
+ * The turn that runs this code is itself a transaction of the platform, so each of the user's transactions has to be nested in it. If
+ * both began at once, one would be nested in the other, and undoing the outer one would also undo the seat that the inner one has
+ * reserved. A lock has a similar problem: the platform's own `blockConcurrencyWhile` would keep Raft's messages out for as long as its
+ * callback waits.
+ *
+ * So a transaction or a lock, here called a section, only joins a queue when the class requests it. As in a plain object, it begins once
+ * the running code has no microtasks left. The two transactions above therefore run one after the other. A section that is requested
+ * while another is open belongs to that one, and waits in that section's own queue.
+ *
+ * A transaction must end within its turn, and is refused if it waits for anything but the storage. A lock can last for many turns,
+ * because it only keeps the class's other calls out, while Raft's messages pass.
  */
 
 import { type Steps, undone } from "../base/steps.ts";

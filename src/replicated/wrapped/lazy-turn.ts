@@ -1,9 +1,21 @@
 /**
  * Gives the storage to code that has resumed unseen, as after a native stream.
  *
- * No transaction can begin synchronously and outlast its callback. So each use has its own, which repeats all earlier changes, and
- * a loop would take quadratic time. Three things avoid that: a use of keys repeats only their changes (`visibleChanges`), and in a
- * long turn writes without a result share a transaction, and a promise of the storage resolves in a whole turn.
+ * Take this code of a user's class:
+ *
+ *     const { value: names } = await reader.read();
+ *     for (const name of names) this.ctx.storage.kv.put(name, true);
+ *
+ * After a `fetch` or a timer, the library opens a turn's transaction before the code resumes. But the runtime resolves `read()` by
+ * itself, so the loop starts outside of any transaction. Its writes would go straight into the leader's tables, and no follower would
+ * get them. It is too late to open a turn, because no transaction can begin synchronously and outlast its callback.
+ *
+ * So each use of the storage gets a transaction of its own. That transaction repeats the earlier changes from the journal, so that the
+ * code sees its own writes. It then does the work, records the new changes in the journal, and is undone. The journal is replicated as usual.
+ *
+ * Repeating all changes for each use would make the loop take quadratic time. Three things avoid that. A use of keys repeats only the
+ * changes of those keys (`visibleChanges`). In a long turn, writes without a result are queued and share a transaction. And in a long
+ * turn, a promise of the storage resolves in a whole turn, where the rest of the code runs at the usual speed.
  */
 
 import { thrownText } from "../base/thrown-text.ts";
