@@ -98,7 +98,14 @@ class Movable extends DurableObject<object> {
 /**
  * Returns the class for the old binding: `export class Cart extends movable(PlainCart, { to: "CART" }) {}`. An object serves as
  * before until `replicas(env.CART).movingFrom(oldBinding)` calls it. Then it moves, and forwards the calls of the old binding. With
- * `RAFT_MOVE_BACK = ["CART"]` it moves back. It needs SQLite storage and `RAFT_FORMAT = "0.5"`.
+ * `RAFT_MOVE_BACK = ["CART"]` it moves back. It needs SQLite storage and `RAFT_FORMAT = "0.5"` or later.
+ *
+ * `to` must lead to the same class as the binding that callers pass to `replicas`, or nothing moves. If you point both at another
+ * class later, keep the first one bound, because the objects that have moved there keep serving there. To bring them to the new
+ * class, name the first one's binding in `RAFT_MOVE_BACK`.
+ *
+ * An object of a class that extends `Replicated` can move back only while it has no pending scheduled methods or effects. An object
+ * whose id came from `newUniqueId()` in another deployment can't move back at all.
  */
 export function movable<Plain extends object>(
   Class: PlainClass<Plain>,

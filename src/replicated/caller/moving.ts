@@ -9,7 +9,10 @@ import { real } from "../sandbox/deferred-calls.ts";
 import { type Absence, absenceIn, notHere } from "../transfer/residence.ts";
 
 export interface MoveOptions {
-  /** If both sides have taken writes, the one whose data stays. The data of the other one is lost. */
+  /**
+   * If both sides have taken writes, the one whose data stays. The data of the other one is lost. With `"plain"`, the alarm that the
+   * plain object last had comes back too, and runs even if it has already run in the replicated object.
+   */
   readonly keep?: "plain" | "replicated";
   /** Confirms that an id is from `newUniqueId`. A named object must move under its name, which its id does not show. */
   readonly isUnique?: boolean;

@@ -2,7 +2,7 @@
  * Lists the ways by which code of a class reaches the outside, and what holds each one back until a majority has its writes.
  *
  * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is a list and no proof:
- * docs/replicate/guarantees.md names what it misses. Results and stored rows never depend on it.
+ * docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
  */
 
 import { mayWrite } from "../../settings/format.ts";

@@ -46,6 +46,19 @@ export const withMoveAdvice = advising("It is safe to retry the move.");
  * other values, `put` the journal there first. Schedules and the alarm of the target wait, and `onMigrate` does not run again
  * for moved rows. Without `guardMove`, do not delete the value `durable-raft:moved`, which marks the move.
  *
+ * Unlike `movable`, it only copies, for example to give an object another name. The plain class does the rest itself:
+ *
+ * 1. Call `guardMove(ctx)` first in the constructor, with the `ctx` that Cloudflare has passed to it. After the move, the guard
+ *    closes hibernatable sockets. Close those from `accept()` yourself.
+ * 2. If `hasMoved(ctx)` is true, skip the constructor's other work on the storage.
+ * 3. Once `movedTo(ctx)` returns the new name, forward each call to the replicated object. Check again after each `await`.
+ *
+ * The copy **replaces** the rows that the target had in the copied tables, and fires no triggers. The target refuses writes to those
+ * tables meanwhile, and for ten minutes after a failed copy. It does not get the plain object's id.
+ *
+ * If you later switch the plain class to `movable`, its option `to` must name the class that has the copies. If you have restored a
+ * copy from a backup since, confirm it with `move(name, { keep: "replicated" })`.
+ *
  * @param ctx the context of the plain object, which calls this function
  * @param namespace the binding of the replicated class. It needs the same tables, as `onCreate` makes them. A class of
  *   `replicate` receives the definitions and the alarm too

@@ -31,8 +31,9 @@ test("a new member of the platform is found, with its options and in a base type
   ]);
 });
 
-test("the table in wrap.md has exactly the refusals, with their remedies, and the harmless differences", () => {
-  const rows = read("docs/replicate/wrap.md")
+test("the table in reference/classes.md has exactly the refusals, with their remedies, and the harmless differences", () => {
+  const rows = read("docs/reference/classes.md")
+    .replace(/\n### [^]*/, "")
     .split("\n")
     .filter((line) => line.startsWith("|"))
     .slice(2);

@@ -1,4 +1,4 @@
-/** The rows of the table in docs/replicate/wrap.md, by their first cells. */
+/** The rows of the first table in docs/reference/classes.md, by their first cells. */
 
 // The stubs are `Loose`.
 // oxlint-disable typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return
