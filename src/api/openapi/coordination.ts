@@ -144,7 +144,11 @@ export const leasesDescription: ResourceDescription = {
     "POST /leases/{lease}/place": {
       id: "enterQueue",
       summary: "Takes a lock, a leadership or a permit for a lease, or a place in its queue.",
-      description: "The optional body is the value of the place. Revoke the lease after the work, or after a refusal.",
+      description:
+        "A place is one caller's entry in a queue, and lasts as long as its lease. The client's `withLock`, " +
+        "`withLeadership`, `withPermit` and `once` use it. The optional body is the value of the place. Renew the " +
+        "lease while waiting or working, and revoke it after the work or a refusal. If the connection closes " +
+        "before the response, the place is deleted after a second unless it is taken again.",
       query: { ...placeParameters, ttl: described(ttlParameter, "Grants the lease with this TTL, unless it exists.") },
       headers: keyHeader,
       body: binaryBody,
@@ -200,7 +204,9 @@ export const locksDescription: ResourceDescription = {
       description:
         "The optional body is the holder's value, which other clients can read. Near the front of the queue, a " +
         "waiter's lease lasts 1.5 times its `ttl`, so others can wait that long if its Worker fails. A disconnect " +
-        "is noticed within two seconds on a stream, and possibly later otherwise.",
+        "is noticed within two seconds on a stream, and possibly later otherwise. Without `lease`, the caller leaves " +
+        "the queue when its wait ends, it disconnects, or its access is revoked. Clients of etcd's API compete for " +
+        "the same lock under the name `locks/{name}`.",
       ...acquiring("The lock is acquired.", "lock_held"),
     },
     "DELETE /locks/{name}": ofWaiter("releaseLock", "Releases a lock or leaves its queue.", givenUp, "lock_not_held"),
@@ -229,7 +235,9 @@ export const electionsDescription: ResourceDescription = {
     "GET /elections/{name}/observe": {
       id: "observeElection",
       summary: "Streams changes of the leader.",
-      description: "Events: `leader` and `vacant`. If the stream fails, its last event is `failure`.",
+      description:
+        "Events: `leader` and `vacant`, starting with the current state. If the stream fails, its last event is " +
+        "`failure`. A leader that is replaced at once may be skipped, but no value of a reported leader is.",
       query: { lastEventId },
       headers: { "Last-Event-ID": textThat("The id of the last event received. It is not sent again.") },
       answers: { 200: events },

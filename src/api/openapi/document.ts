@@ -105,7 +105,8 @@ const info = {
   title: "durable-raft",
   version: "1",
   description:
-    "A strongly consistent key-value store on Durable Objects. docs/reference/http.md explains the API. JSON " +
+    "A strongly consistent key-value store on Durable Objects. docs/build/http.md teaches the API. Unknown " +
+    "or repeated parameters and fields are refused. Integers that may exceed 2^53 are strings. JSON " +
     "bodies are UTF-8, UTF-16 or in their declared `charset`, and may be compressed with gzip or deflate. " +
     "Limits apply to the decompressed size. Base64 may use either alphabet, with or without padding. Numbers " +
     "may be written as `5.0`, `1e3` or strings, and durations as `1.5m` or `PT1M30S`. Reads ignore the " +

@@ -76,8 +76,10 @@ const written = { 200: answer("Replaced.", "Written"), 201: answer("Created.", "
 
 /** They exclude each other. */
 const lifetimeDescriptions = {
-  ttl: textThat("TTL of the key: `30s`, `5m`, `1h`, or a number of seconds."),
-  expires_at: textThat("Time of expiry: RFC 3339, or milliseconds since 1970."),
+  ttl: textThat("TTL of the key: `30s`, `5m`, `1h`, or a number of seconds. By default, a put removes the TTL."),
+  expires_at: textThat(
+    "Time of expiry: RFC 3339, or milliseconds since 1970. The Worker's clock converts it to a TTL.",
+  ),
   lease: textThat("The lease of the key. The key is deleted when it ends."),
   keep_lease: flag("`true` keeps the key's present lease or TTL."),
 };
@@ -173,7 +175,9 @@ export const kvDescription: ResourceDescription = {
     "DELETE /kv/{key}": {
       id: "deleteKey",
       summary: "Deletes one key.",
-      query: { previous: flag("`true` returns the deleted item as `previous`.") },
+      query: {
+        previous: flag("`true` returns the deleted item as `previous`. Of concurrent callers, only one gets it."),
+      },
       headers: writeHeaders,
       answers: ok("The key's last revisions, and the store's revision after the deletion.", "Deleted"),
       errors: ["key_not_found"],
@@ -194,7 +198,8 @@ export const kvDescription: ResourceDescription = {
       summary: "Adds to an integer.",
       description:
         "The value is a 64-bit integer in decimal digits. A missing key counts as 0. The last segment of " +
-        "the path is no part of the key, whatever the key ends with.",
+        "the path is no part of the key, whatever the key ends with. An existing key keeps its content type and " +
+        "metadata.",
       query: {
         by: described({ type: "integer" }, "The number to add. Default: 1."),
         ttl: textThat("The TTL of a new key, such as `30s`. An existing key keeps its own."),
@@ -219,10 +224,12 @@ export const kvDescription: ResourceDescription = {
         keys_only: flag("`true` omits the values."),
         metadata: flag("`true` adds the metadata."),
         reverse: flag("`true` lists keys in descending order."),
-        delimiter: textThat("Groups keys that have it after the prefix into common prefixes."),
+        delimiter: textThat(
+          "Groups keys that have it after the prefix into common prefixes, which count towards `limit`.",
+        ),
       },
       headers: bookmarkHeaders,
-      answers: ok("A page. `cursor` is null on the last page.", "Page"),
+      answers: ok("A page. `cursor` is null on the last page. `revision` is always the store's latest.", "Page"),
       errors: revisionErrors,
     },
     "DELETE /kv": {
@@ -275,7 +282,9 @@ function copying(id: string, summary: string, more: Schemas): OperationDescripti
       "old prefix. A move first checks 1,000 keys of the new prefix for taken names, and a copy skips identical " +
       "keys. Use one `Idempotency-Key` for each page. A key keeps its granted lease if that still exists, and " +
       "otherwise gets its remaining TTL under a new lease id. A copy that could compact its own `revision` gets " +
-      "412 or 507 before it writes. A token needs rights to both names, and copies count towards its quota.",
+      "412 or 507 before it writes. A token needs rights to both names, and copies count towards its quota. The " +
+      "private keys of a prefix follow its ordinary keys, unless the new prefix has them, and the response does not " +
+      "count them. To bring back deleted keys, copy them to the same name from a `revision`.",
     headers: idempotencyHeaders,
     body: jsonData(objectOf({ ...copyFields, ...optional(more) }), { prefix: "drafts/", to: "pages/" }),
     answers: ok("What this page has done.", "Copied"),
@@ -316,7 +325,8 @@ export const watchDescription: ResourceDescription = {
         "last. With `Upgrade: websocket` each message is a JSON text. An idle socket briefly wakes the group once " +
         "a minute. For older clients, `canceled` precedes its last message. With exactly `Accept: " +
         "text/event-stream`, 410, 429 and 503 become events, because an `EventSource` gives up after any status " +
-        "but 200.",
+        "but 200. The event id `7.2` lies within revision 7, and `7` marks its end. On a socket, a revision of over " +
+        "1,000 changes is split into messages, of which all but the last have `fragment`.",
       query: {
         ...readDescriptions,
         key: textThat("One key."),

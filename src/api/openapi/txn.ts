@@ -90,7 +90,9 @@ export const txnDescription: ResourceDescription = {
     Txn: options(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
     Compare: {
       ...compare,
-      description: "Either `exists`, or `target` with `to`. It must hold for all selected keys.",
+      description:
+        "Either `exists`, or `target` with `to`. It must hold for all selected keys. `op` defaults to `=`. Values " +
+        "are compared as bytes. For a missing key, a compare of `value` is false, and the other targets count as 0.",
     },
     Operation: either(
       objectOf({ put }),
@@ -118,6 +120,9 @@ export const txnDescription: ResourceDescription = {
       id: "transact",
       summary: "Runs one of two lists of operations atomically, depending on compares.",
       description:
+        "All changes happen at one revision, or none if an operation fails. A `get` sees the writes of earlier " +
+        "operations, but nested compares see the state before the outer transaction. Each key can be put only " +
+        "once. `keep_value` changes only the TTL. A range without `start` or `end` is open on that side. " +
         "Sorting by value reads the whole range, and the items within `limit` can have 32 MiB. Beside writes, that " +
         "whole range counts towards the 8 MiB of a response. Each key counts with 64 bytes more.",
       headers: idempotencyHeaders,
@@ -171,6 +176,7 @@ export const txnDescription: ResourceDescription = {
     "POST /sessions": {
       id: "openSession",
       summary: "Opens a session for idempotency keys.",
+      description: "The `ttl` defaults to an hour, and restarts with each write. Later writes get `session_expired`.",
       headers: idempotencyHeaders,
       body: { ...jsonData(options({ ttl: time })), required: false },
       answers: { 201: answer("The session's id, for `Idempotency-Session`.", "Session") },
@@ -191,7 +197,12 @@ export const streamDescription: ResourceDescription = {
     "GET /stream": {
       id: "openStream",
       summary: "Opens a WebSocket on which the leader takes many commands.",
-      description: "Requires `Upgrade: websocket`. docs/reference/streams.md describes the messages.",
+      description:
+        "Requires `Upgrade: websocket`. docs/reference/streams.md describes the messages. `timeout` limits only " +
+        "the search for the leader. A read can get `compacted`, because it reads the revision of its place in the " +
+        "stream. A resent read can see later writes, unless it has an `id` in a session, which costs a log entry. " +
+        "A write with an ambiguous `answer_too_large` has taken effect. After a write exceeds the token's rate, " +
+        "the writes behind it are refused too, and the next message ends the stream with `expired`.",
       query: { session: textThat("A session. The ids of writes are then its idempotency keys.") },
       answers: { 101: { description: "A WebSocket." } },
       errors: ["invalid_header"],
