@@ -102,7 +102,7 @@ function compareWith(documented: ReadonlyMap<string, number>, { sections }: Run)
     ratioOf(comparison)?.toFixed(2) ?? "",
     documented.get(comparison.name)?.toFixed(2) ?? "",
   ]);
-  return { title: "Ratios", head: ["ratio", "now", "docs/reference/performance.md"], lines };
+  return { title: "Ratios", head: ["ratio", "now", "docs/internals/benchmarks.md"], lines };
 }
 
 function attempt<Result>(action: () => Result): Result {

@@ -1,11 +1,11 @@
-/** The table of throughput in docs/reference/performance.md. */
+/** The table of throughput in docs/internals/benchmarks.md. */
 
 import { resolve } from "node:path";
 import { projectPath } from "../lib/deployment.ts";
 import type { Run } from "./result.ts";
 import { formatTable, tablesOf } from "./tables.ts";
 
-export const documentPath = resolve(projectPath, "docs/reference/performance.md");
+export const documentPath = resolve(projectPath, "docs/internals/benchmarks.md");
 /** The tables are between these lines. */
 const [begin, end] = ["<!-- npm run bench -- --document: begin -->", "<!-- npm run bench -- --document: end -->"];
 
@@ -30,7 +30,7 @@ export function readRatios(document: string): Map<string, number> {
 function split(document: string): [string, string, string] {
   const [from, to] = [document.indexOf(begin), document.indexOf(end)];
   if (from < 0 || to < from) {
-    throw new Error(`docs/reference/performance.md must have the line ${begin}, and then ${end}`);
+    throw new Error(`docs/internals/benchmarks.md must have the line ${begin}, and then ${end}`);
   }
   return [document.slice(0, from), document.slice(from + begin.length, to), document.slice(to + end.length)];
 }

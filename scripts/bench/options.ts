@@ -14,9 +14,9 @@ export const usage = `Measures this project on this machine. All contestants tak
 
 By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
 
-  --quick          the writes and the reads in less than a minute, beside the ratios in docs/reference/performance.md
+  --quick          the writes and the reads in less than a minute, beside the ratios in docs/internals/benchmarks.md
   --rivals         also compared with etcd, if it is installed, and the packages antietcd and @coaty/consensus.raft
-  --document       the table of docs/reference/performance.md, with etcd if it is installed, and writes it there
+  --document       the table of docs/internals/benchmarks.md, with etcd if it is installed, and writes it there
   --all            everything. Continues an interrupted run of the same version.
   --overload       more load than a group can serve, idle groups that wake together, and restarts
   --only TEXT      only the sections with this text in their names

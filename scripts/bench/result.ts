@@ -6,7 +6,7 @@ export type Unit = "a second" | "ms" | "MB/s";
 
 /** A figure of durable-raft, and what it is compared with. */
 export interface Comparison {
-  /** Names the row in docs/reference/performance.md, where later runs look it up. */
+  /** Names the row in docs/internals/benchmarks.md, where later runs look it up. */
   readonly name: string;
   readonly unit: Unit;
   readonly value: number;

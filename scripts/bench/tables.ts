@@ -1,4 +1,4 @@
-/** Builds the tables of a run: for the terminal, for docs/reference/performance.md and for the page. */
+/** Builds the tables of a run: for the terminal, for docs/internals/benchmarks.md and for the page. */
 
 import {
   type Cell,

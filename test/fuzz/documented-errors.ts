@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
 const page = readFileSync(resolve(import.meta.dirname, "../../docs/reference/errors.md"), "utf8");
-const row = /^- (?<status>\d{3}) (?<codes>`\w+`(?:, `\w+`)*):/gm;
+const row = /^\| (?<status>\d{3}) +\| (?<codes>`\w+`(?:, `\w+`)*) +\|/gm;
 
-/** Read from the lists of the page, so an undocumented error fails the test. */
+/** Read from the tables of the page, so an undocumented error fails the test. */
 export const documentedStatus: ReadonlyMap<string, number> = new Map(
   [...page.matchAll(row)].flatMap(({ groups }) =>
     [...(groups?.["codes"] ?? "").matchAll(/\w+/g)].map(([code]) => [code, Number(groups?.["status"])] as const),

@@ -198,10 +198,11 @@ await import(`data:text/javascript,${encodeURIComponent(runnable)}`);
 
 test("the examples are found", () => {
   const count = (page: string) => readSessions(readBlocks(page)).flatMap(({ examples }) => examples).length;
-  const references = ["http", "http-coordination", "http-admin", "errors", "raftctl", "etcd"];
+  const references = ["http-coordination", "http-admin", "errors", "raftctl", "etcd"];
   const expected = [
     "README.md",
     "docs/raft/state-machines.md",
+    "docs/build/http.md",
     ...references.map((name) => `docs/reference/${name}.md`),
     ...transcripts,
   ];
