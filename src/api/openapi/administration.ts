@@ -41,7 +41,7 @@ const changeParameters = { disconnect: flag("Also ends the token's open connecti
 const wanted = {
   ...rights,
   prefixes: either(rights.prefixes, oneOf("all")),
-  ttl: textThat("In place of `expires_at`: `30d`. `expires_at` can also be `never`."),
+  ttl: textThat("A duration such as `30d`, in place of `expires_at`. `expires_at` can also be `never`."),
   quotas: described(objectOf(optional(quotas)), "0 means no limit."),
 };
 export const rightsFields = Object.keys({ ...identity, ...wanted });
@@ -81,6 +81,7 @@ export const tokensDescription: ResourceDescription = {
     "POST /v1/tokens": {
       id: "createToken",
       summary: "Creates a token.",
+      description: "Without `groups`, `prefixes`, `quotas` and `ttl`, it covers everything and never expires.",
       body: jsonData(objectOf({ ...identity, ...optional(wanted) }), example),
       answers: { 201: answer("The token.", "NewToken") },
     },
@@ -202,8 +203,10 @@ export const backupDescription: ResourceDescription = {
       id: "exportKeys",
       summary: "Returns all keys at one revision, as one JSON object per line.",
       description:
-        "The last line has `end` if the export is complete, and otherwise `error`. That is `compacted` if the " +
-        "client reads too slowly. Followers serve it, and each page may take 30 s or a longer `timeout`. `ttl_ms` " +
+        "The lines are an `export` header, the keys, and an `end` with their count and checksums. **An export is " +
+        "complete only if its last line has `end`.** If it fails after the status 200 was sent, the last line is " +
+        "an `error`, such as `compacted` if the client reads too slowly.\n\n" +
+        "Writes continue during an export. Followers serve it, and each page may take 30 s or a longer `timeout`. `ttl_ms` " +
         "is the TTL that a key had left, and `lease` its granted lease. `metadata_text` has the exact metadata if " +
         "rewriting would change it. `checksum` is the CRC-32 of all earlier lines with their line ends. `content` " +
         "is a checksum of the keys without `prefix`, values, types and metadata, so it is equal for copies. " +
@@ -220,10 +223,15 @@ export const backupDescription: ResourceDescription = {
       id: "importKeys",
       summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
       description:
+        "An import is not atomic, and detects a damaged file only at its end. So first check the file with " +
+        "`dry_run=true`.\n\n" +
+        "```sh\ncurl 'localhost:8787/v1/import?prefix=copy/' -H 'Idempotency-Key: menu-0' " +
+        `-d '{"key":"tea","value":"black","ttl_ms":3600000}'\n# {"format":"lines","keys":1,…}\n` +
+        "```\n\n" +
         "With an `Idempotency-Key`, a retry continues where the earlier one stopped. It then reports " +
-        "`remembered`, or gets 409 if `lease_ttl` differs or all keys of the export are gone. The body may be " +
+        "`remembered`, or gets 409 if `lease_ttl` differs or all keys of the export are gone.\n\nThe body may be " +
         "compressed with gzip. A line with `deleted: true` deletes its key, and the last line of a key counts. An " +
-        "error names the line, and `imported` counts the keys written before it. `verified` means that the export " +
+        "error names the line, and `imported` counts the keys written before it.\n\n`verified` means that the export " +
         "was intact and each key was read back unchanged, and `differing` counts the others. Keys get their " +
         "remaining TTL, and `expired` counts those whose TTL is over or unknown. Keys of one lease share a new " +
         "one. In the group of the export they keep a lease that still exists, and unchanged keys are not written.",
@@ -270,9 +278,12 @@ export const backupDescription: ResourceDescription = {
     "POST /restore": {
       id: "restore",
       summary: "Writes a backup of the group to a group, and compares the two.",
-      description: "With an `Idempotency-Key`, a retry continues where the earlier one stopped.",
+      description:
+        "With an `Idempotency-Key`, a retry continues where the earlier one stopped. A restore may keep running " +
+        "after its client has disconnected, unless the request has `Accept: text/event-stream`. The health report " +
+        "lists an interrupted restore until you finish or abandon it.",
       query: {
-        into: { ...textThat("The group to write to, best a new one."), required: true },
+        into: { ...textThat("The group to write to, preferably a new one."), required: true },
         time: textThat("Restores the state at this time, in RFC 3339."),
         revision: described(whole, "Restores the state at this revision."),
         only: textThat("Only keys with this prefix, with their results of `once`, limits and receipts."),

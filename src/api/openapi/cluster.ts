@@ -113,6 +113,8 @@ export const clusterDescription: ResourceDescription = {
       id: "describeCluster",
       summary: "Shows the health and the cost of a group, and the status of every node.",
       description:
+        "It works even without a leader. `quiescent` means that the group is idle, and it may then have no leader " +
+        "until its next request. A node that does not respond within a second has `reachable: false`. " +
         "`joint` is true during a change of several members. `group_id` changes with each recovery. `backup` is " +
         "null without a bucket, and `cost` for a token with prefixes.",
       answers: ok("Includes nodes that are unreachable.", "Cluster"),
@@ -120,6 +122,9 @@ export const clusterDescription: ResourceDescription = {
     "POST /cluster/transfer": {
       id: "transferLeadership",
       summary: "Transfers leadership to another voter.",
+      description:
+        "The group remembers the voter `to` as its `chosen_leader`, and hands the leadership back to it after a " +
+        "failure. A request without a body clears that choice. Writes pause for at most one election timeout.",
       body: {
         ...jsonData(described(objectOf({ "to?": text }), "`to` defaults to the most up-to-date voter.")),
         required: false,
@@ -129,9 +134,11 @@ export const clusterDescription: ResourceDescription = {
     },
     "POST /cluster/skip": {
       id: "skipEntry",
-      summary:
-        "Skips an entry of the log at which the nodes fail. Its command has no effect, and with `onward` neither have those after it.",
-      description: "It can be retried. It needs a majority, or all members with `onward`, unless it is forced.",
+      summary: "Skips an entry of the log at which the nodes fail.",
+      description:
+        "**This can lose acknowledged writes.** Read docs/operate/disaster-recovery.md first. The entry's command " +
+        "has no effect, and with `onward` neither have those after it. The request can be retried. It needs a " +
+        "majority, or all members with `onward`, unless it is forced.",
       query: forceParameter,
       body: jsonData(objectOf({ entry: whole, "onward?": truth })),
       answers: ok("All nodes skip the entry.", "SkippedEntry"),
@@ -141,11 +148,17 @@ export const clusterDescription: ResourceDescription = {
       id: "recoverCluster",
       summary: "Restarts a group from one survivor after the permanent loss of the majority.",
       description:
-        "It first searches for a majority for half of `timeout`, at most 12 s, and is always refused if one serves " +
+        "**This can lose acknowledged writes.** Read docs/operate/disaster-recovery.md first. " +
+        "The request searches for a majority for half of `timeout`, at most 12 s, and is always refused if one serves " +
         "a read. If most voters respond but elect no leader, it needs `timeout=24s` or more, and `force` if they " +
         "miss some calls. `newly_committed` counts the entries that were not known to be committed.",
       query: forceParameter,
-      body: jsonData(objectOf({ node: text, confirm: text })),
+      body: jsonData(
+        objectOf({
+          node: textThat("The id of the survivor."),
+          confirm: textThat("Must be `the majority is gone for good and committed writes may be lost`."),
+        }),
+      ),
       answers: ok("The group now has one node.", "Recovery"),
       errors: ["not_confirmed", "group_alive", "newer_survivor", "node_unreachable"],
     },
@@ -170,7 +183,9 @@ const oneMember = (id: string, summary: string): OperationDescription => ({
 
 export const membersDescription: ResourceDescription = {
   name: "members",
-  description: "The members of a group.",
+  description:
+    "The members of a group. A change responds once a majority of the new voters knows it. From then on, the group " +
+    "tolerates the loss of any minority of them. After 503 `timeout`, list the members to learn the outcome.",
   schemas: {
     Members: objectOf({
       group: text,
@@ -199,6 +214,7 @@ export const membersDescription: ResourceDescription = {
     "GET /cluster/members": {
       id: "listMembers",
       summary: "Lists the members of a group.",
+      description: "With `consistency=stale`, it works even without a leader.",
       query: consistencyParameter,
       answers: ok("The members.", "Members"),
     },
@@ -206,11 +222,15 @@ export const membersDescription: ResourceDescription = {
       id: "changeMembers",
       summary: "Adds a node, or applies several changes at once.",
       description:
+        "A new node becomes a voter, unless its `role` is `learner`. " +
         "With `promote: true` a new node votes once it has caught up, and with `false` a new voter votes at once. " +
         "For a voter, the default is true alone and false within `changes`. A leader that would lose its vote " +
         "first transfers leadership.",
       query: forceParameter,
-      body: jsonData(either("NewMember", objectOf({ changes: listOf("MemberChange") }))),
+      body: jsonData(either("NewMember", objectOf({ changes: listOf("MemberChange") })), {
+        id: "n4",
+        location_hint: "apac",
+      }),
       answers: changeAnswers,
       errors: changeErrors,
     },
@@ -221,14 +241,19 @@ export const membersDescription: ResourceDescription = {
 };
 
 const state = { state: oneOf("active", "idle", "unreachable"), leader: nullable(text), bytes: nullable(whole) };
-const settings = { keep_revisions: nullable(whole), keep_seconds: nullable(whole), max_bytes: nullable(whole) };
+const settings = {
+  keep_revisions: described(nullable(whole), "Limits the history to this many revisions."),
+  keep_seconds: described(nullable(whole), "Limits the history to this many seconds."),
+  max_bytes: described(nullable(whole), "Lowers what each node may store."),
+};
 
 /** Errors of requests to the directory, which is a group itself. */
 const directoryErrors = ["overloaded", "no_leader", "timeout", "unavailable", "misconfigured"] as const;
 
 export const groupsDescription: ResourceDescription = {
   name: "groups",
-  description: "The groups of a deployment.",
+  description:
+    "The groups of a deployment. Changes need the role `admin`. If one is interrupted, repeat it to continue.",
   scope: "root",
   schemas: {
     Groups: objectOf({
@@ -242,7 +267,7 @@ export const groupsDescription: ResourceDescription = {
       nodes: listOf(objectOf({ id: text, role, location_hint: nullable(text) })),
     }),
     GroupChange: described(
-      objectOf(optional({ nodes: listOf(objectOf(newMember)), ...settings })),
+      objectOf(optional({ nodes: described(listOf(objectOf(newMember)), "All nodes of the group."), ...settings })),
       "A missing field changes nothing, and null resets a setting to the deployment's.",
     ),
     GroupDeletion: objectOf({
@@ -256,10 +281,11 @@ export const groupsDescription: ResourceDescription = {
     "GET /v1/groups": {
       id: "listGroups",
       summary: "Lists the groups in the order of their names.",
+      description: "It needs an admin of all groups, unless you pass `name`.",
       query: {
         limit: described(whole, "1 to 1,000, or to 100 with `status`. Default: 100."),
         cursor: textThat("The `cursor` of the previous page."),
-        status: flag("`true` adds the state and the size of each group."),
+        status: flag("`true` adds the state and the size of each group, without waking it."),
         deleted: flag("`true` lists the deleted groups instead."),
         name: textThat(
           "Only this group and its partitions, as far as the caller may use them. Excludes `limit`, `cursor` and `status`.",
@@ -292,6 +318,9 @@ export const groupsDescription: ResourceDescription = {
     "DELETE /v1/groups/{group}": {
       id: "deleteGroup",
       summary: "Deletes a group with all its data.",
+      description:
+        "The group `default` can't be deleted. Later requests get 410 `group_deleted`, until you create the group " +
+        "again with `recreate=true`.",
       query: {
         confirm: { ...textThat("The name of the group."), required: true },
         epoch: described(whole, "Deletes the group only if it has this epoch, as reported by `not_confirmed`."),
@@ -310,17 +339,19 @@ const exposition = { 200: { description: "Prometheus' text format.", content: { 
 
 export const probesDescription: ResourceDescription = {
   name: "probes",
-  description: "For load balancers and Prometheus.",
+  description: "Routes for load balancers and Prometheus.",
   scope: "both",
   operations: {
     "GET /readyz": {
       id: "isReady",
       summary: "Checks that a leader serves linearizable reads.",
+      description:
+        "`/readyz` checks the group `default` and the system group. With a group in its path, it checks only that group.",
       answers: ok("The group is ready.", objectOf({ status: { const: "ready" }, group: text, leader: text })),
     },
     "GET /metrics": {
       id: "metrics",
-      summary: "Metrics of all nodes for Prometheus.",
+      summary: "Returns the metrics of all nodes for Prometheus.",
       answers: exposition,
     },
   },
@@ -328,7 +359,7 @@ export const probesDescription: ResourceDescription = {
 
 export const deploymentDescription: ResourceDescription = {
   name: "deployment",
-  description: "All groups at once, without a call to those that are idle.",
+  description: "Reports on all groups at once, without a call to those that are idle.",
   scope: "root",
   schemas: {
     DeploymentHealth: objectOf({
@@ -344,7 +375,9 @@ export const deploymentDescription: ResourceDescription = {
           can_raise: truth,
           unasked: described(listOf(text), "The bindings of classes, whose objects were not asked for their release."),
         }),
-        "`stored` is the latest format in any group, `allowed` that of `RAFT_FORMAT`, and `written` the later of both.",
+        "Storage formats, each named by a release. `stored` is the latest format in any group, not counting " +
+          "replicated objects. `allowed` is that of `RAFT_FORMAT`, and `written` the later of both. Do not roll " +
+          "back to a release before `written`.",
       ),
       findings: listOf(objectOf({ group: nullable(text), ...finding })),
       groups: listOf(
@@ -372,7 +405,8 @@ export const deploymentDescription: ResourceDescription = {
     },
     "GET /v1/deployment/report": {
       id: "reportDeployment",
-      summary: "The Worker's version, its settings without secrets, and the latest failed and slow requests.",
+      summary:
+        "Shows an admin the Worker's version, its settings without secrets, and the latest failed and slow requests.",
       answers: ok(
         "`events` is null if the monitor does not respond.",
         objectOf({
@@ -385,7 +419,7 @@ export const deploymentDescription: ResourceDescription = {
     },
     "GET /v1/deployment/metrics": {
       id: "deploymentMetrics",
-      summary: "Metrics of all groups for Prometheus.",
+      summary: "Returns the metrics of all groups for Prometheus.",
       answers: exposition,
       errors: ["overloaded", "misconfigured"],
     },
@@ -405,13 +439,13 @@ export const workerDescription: ResourceDescription = {
     },
     "GET /": {
       id: "signposts",
-      summary: "An index of the API.",
+      summary: "Returns an index of the API.",
       query: null,
       answers: ok("Paths by purpose.", { type: "object" }),
     },
     "GET /openapi.json": {
       id: "describeApi",
-      summary: "This document.",
+      summary: "Returns the OpenAPI document.",
       query: null,
       answers: ok("OpenAPI 3.1.", { type: "object" }),
     },

@@ -7,7 +7,9 @@ const errors = ["invalid_body", "unknown_node", "node_unreachable"] as const;
 
 export const diagnosisDescription: ResourceDescription = {
   name: "diagnosis",
-  description: "What `raftctl check` needs beside the other routes.",
+  description:
+    "The routes that `raftctl check` needs beside the others. A probe or a restart needs an admin's token that " +
+    "is not limited to prefixes, and is logged.",
   schemas: {
     NodeProbe: objectOf({
       group: text,
@@ -32,7 +34,7 @@ export const diagnosisDescription: ResourceDescription = {
   operations: {
     "POST /cluster/members/{id}/probe": {
       id: "probeMember",
-      summary: "Measures calls, storage, clock and timers of a node.",
+      summary: "Measures calls, storage, clock and timers of a node, without changing data.",
       answers: ok("The measurements.", "NodeProbe"),
       errors,
     },

@@ -18,7 +18,10 @@ import {
 } from "./schema.ts";
 
 const address = {
-  name: described(nullable(text), "Null if only its hash is known, or it is too long for a list."),
+  name: described(
+    nullable(text),
+    "Null if only its hash is known, or it is too long for a list. Then address the object by its `group`.",
+  ),
   group: text,
 };
 const entry = {
@@ -67,7 +70,11 @@ const errors = [...bucketErrors, "invalid_group", "invalid_body", "no_leader", "
 
 export const objectsDescription: ResourceDescription = {
   name: "objects",
-  description: "The objects of replicated classes, for an administrator of all groups.",
+  description:
+    "The objects of replicated classes. These routes need an admin of all groups, and the bucket `RAFT_BACKUPS`. " +
+    "An unknown name gets 404, and creates no object. In a backup or restore, `timeout` limits each step, by " +
+    "default to 30 s. A Worker without the key-value store still serves these routes, the console and " +
+    "`/v1/deployment/`, but accepts only `API_TOKEN` and JSON Web Tokens.",
   scope: "root",
   schemas: {
     ObjectBackup: objectOf({
@@ -137,6 +144,7 @@ export const objectsDescription: ResourceDescription = {
     "POST /v1/objects/{class}/restore": {
       id: "restoreObject",
       summary: "Backs up an object, and then replaces its data with that of an earlier backup.",
+      description: "To undo the restore, pass the id of the response's `saved` as `backup`.",
       query: {
         ...query,
         backup: textThat("The id of a backup. Default: the newest that no restore has made."),
