@@ -30,7 +30,10 @@ export { finishDeletions } from "./cluster/system/groups/deletion.ts";
 export { announceHealth } from "./cluster/health/alerts.ts";
 export { registerUnlisted } from "./cluster/system/groups/registrar.ts";
 
-/** Create one app per isolate, because it remembers the leaders and positions of groups. */
+/**
+ * Returns the Hono app that serves the HTTP API. Create one for each isolate, because it remembers the leaders and
+ * positions of groups.
+ */
 export function createApp(): Hono<ApiEnvironment> {
   createdApps.count += 1;
   const cluster = new ClusterClient();

@@ -18,6 +18,7 @@ import { callerTags } from "./node/streams/subscribers.ts";
 /** The share of its limit up to which a store grows by its conversion. At `shortAt` it would give up history. */
 const convertsUpTo = shortAt - 0.1;
 
+/** The Durable Object class of the key-value store's nodes. Export it from your Worker, and bind it as `RAFT_NODE`. */
 export class KeyValueNode extends ReplicatedObject {
   static {
     // Older runtimes have no `exports`, so a named import would fail there.

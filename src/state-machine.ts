@@ -232,6 +232,7 @@ export interface Sink {
   adoptSocket?(): (code: number, reason: string) => void;
 }
 
+/** A stream that the state machine's `subscribe` has opened. */
 export interface Subscription {
   /**
    * The request that continues the stream after the last written message, without a new opening message. The node
@@ -269,6 +270,7 @@ export interface StateMachineHooks {
   /**
    * Whether a snapshot of 0.2.0 may have changed this state. If that is true at any node, the commands of `prepare` wait
    * until all of the leader's state is compared, also while it is disputed.
+   * @hidden
    */
   mayDiffer?(): boolean;
 

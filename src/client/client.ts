@@ -44,11 +44,16 @@ import { RaftWatch } from "./watches/watch.ts";
 
 const defaultTimeoutMs = 10_000;
 
+/** @inline */
 type Work<Held, Result> = (held: Held) => Result | Promise<Result>;
+/** @inline */
 type ReadOptions = types.GetOptions & CallOptions;
+/** @inline */
 type WriteOptions = types.WriteOptions & CallOptions;
 
-/** All methods throw a `RaftError`. */
+/**
+ * The client of one group of the store, which {@link connect} returns. A call that fails throws a {@link RaftError}.
+ */
 export class RaftClient {
   private readonly api: Api;
   /** A function, so that a client that is printed does not show its token. */
@@ -56,7 +61,10 @@ export class RaftClient {
   /** The clients of the partitions in use, by index. Each has its own bookmark and stream. */
   private readonly opened = new Map<number, RaftClient>();
 
-  /** @param isPartition set by `partition` */
+  /**
+   * @param isPartition set by `partition`
+   * @hidden
+   */
   constructor(options: ConnectOptions = {}, isPartition = false) {
     const given = checked(options, connectOptions);
     this.options = () => given;
@@ -83,20 +91,24 @@ export class RaftClient {
     this.api = new Api(server, options);
   }
 
-  /** The latest state that this client has seen. Pass it to another client to read at least that state. */
+  /**
+   * The latest position in the log that this client has seen. Pass it to another client's `connect`, so that its stale
+   * reads return at least that state.
+   */
   get bookmark(): string | undefined {
     return this.api.bookmark;
   }
 
-  /** Closes the WebSocket of `stream` when all calls have completed. The next call opens another one. */
+  /** Closes the WebSocket of the option `stream` once all calls have completed. The next call opens another one. */
   close(): void {
     this.api.pipeline?.close();
     for (const client of this.opened.values()) client.close();
   }
 
   /**
-   * Returns the client of the partition that stores a tenant, without a request. Tenants share partitions, so put the tenant
-   * into your keys too. If the option `partitions` is not the recorded number, its calls throw `group_not_found`.
+   * Returns the client of the partition that stores a tenant, without a request. Tenants share partitions, so put the
+   * tenant into your keys too. If the option `partitions` is not the recorded number, the calls of that client throw
+   * `group_not_found`. See docs/build/partitions.md.
    */
   partition(tenant: Tenant): RaftClient {
     const count = partitionCount(this.options().partitions);
@@ -119,13 +131,18 @@ export class RaftClient {
     return client;
   }
 
-  /** Returns a collection whose keys are whole numbers, in numeric order. */
+  /** With `keyType: "number"`, returns a typed collection whose keys are whole numbers, in numeric order. */
   collection<Input, Output>(
     prefix: string,
     schema: StandardSchema<Input, Output>,
     options: { readonly keyType: "number" },
   ): Collection<Output, Input, number>;
-  /** Returns the keys below a prefix as typed values, which a Standard Schema checks on each write and read. It makes no request. */
+  /**
+   * Returns the keys below a prefix as typed values, which a Standard Schema checks on each write and read. It makes no
+   * request. See docs/build/collections.md.
+   *
+   * @throws `invalid_parameter` if the prefix is empty, or `schema` is not a Standard Schema.
+   */
   collection<Input, Output>(
     prefix: string,
     schema: StandardSchema<Input, Output>,
@@ -135,35 +152,47 @@ export class RaftClient {
     return new Collection(this, (...call) => updateEntry(this.api, this.sharing(), ...call), prefix, schema, options);
   }
 
-  /** Null if the key does not exist. */
+  /** Returns a key's entry, with its value, metadata and revisions, or null if the key does not exist. */
   async get(key: types.Bytes, options: ReadOptions = {}): Promise<types.ClientEntry | null> {
     return (await getMany(this.api, [key], options))[0] ?? null;
   }
 
-  /** The value as UTF-8 text. Null if the key does not exist. */
+  /** Returns a key's value as UTF-8 text, or null if the key does not exist. */
   async getText(key: types.Bytes, options: ReadOptions = {}): Promise<string | null> {
     return (await this.get(key, options))?.text() ?? null;
   }
 
-  /** The parsed JSON value. Null if the key does not exist. */
+  /** Returns a key's value as parsed JSON, or null if the key does not exist. It throws if the value is not JSON. */
   async getJson<Value = types.Json>(key: types.Bytes, options: ReadOptions = {}): Promise<Value | null> {
     return (await this.get(key, options))?.json<Value>() ?? null;
   }
 
-  /** Reads any number of keys at one revision, in as many requests as it takes. The entries have the order of the keys. */
+  /**
+   * Reads any number of keys at one revision, and returns an entry or null for each, in the order of the keys. More
+   * than 100 keys or 8 MiB take several requests, which are always linearizable.
+   */
   getMany(keys: readonly types.Bytes[], options: ReadOptions = {}): Promise<(types.ClientEntry | null)[]> {
     return getMany(this.api, keys, options);
   }
 
   /**
-   * Keys in the order of their bytes. `await` returns a page. `for await` yields the entries of all pages, at the revision
-   * of the first. `maxEntries` is the total, and `pageSize` the size of a page.
+   * Lists keys in the order of their bytes. `await` returns one page. `for await` yields the entries of all pages, at
+   * the revision of the first.
+   *
+   * @example
+   * ```ts
+   * await raft.put("colours/apple", "red");
+   * await raft.put("colours/lime", "green");
+   * for await (const entry of raft.list({ prefix: "colours/" })) console.log(entry.key, entry.text());
+   * // colours/apple red
+   * // colours/lime green
+   * ```
    */
   list(options: types.ListOptions & CallOptions = {}): Listing {
     return list(this.api, options);
   }
 
-  /** The revisions of a key, the newest first, back to the compacted revision. */
+  /** Returns one page of a key's revisions, the newest first, as far back as the store has kept them. */
   history(
     key: types.Bytes,
     options: types.HistoryOptions & CallOptions = {},
@@ -171,7 +200,12 @@ export class RaftClient {
     return readHistory(this.api, key, options);
   }
 
-  /** Restores the value that the key had at a revision, with its content type, metadata and TTL. */
+  /**
+   * Writes the value, content type, metadata and TTL that the key had at `revision`.
+   *
+   * @throws `compacted` if the history no longer has that revision.
+   * @throws `key_not_found` if the key did not exist then.
+   */
   revert(
     key: types.Bytes,
     revision: number,
@@ -181,8 +215,15 @@ export class RaftClient {
   }
 
   /**
-   * Copies a key, or all keys with a prefix, with content types, metadata and TTLs. With a `revision` and the same name,
-   * it puts deleted keys back. A prefix takes pages of up to 250 keys, each at one revision.
+   * Copies a key, or all keys with a prefix, with their content types, metadata and TTLs. `to` is the new key or
+   * prefix.
+   *
+   * A prefix takes one request for each 250 keys or fewer. Each request is atomic, but the whole call is not. If the
+   * call fails after it has written keys, the error is `ambiguous`, and `facts.keys` counts them. Repeat the call to
+   * continue.
+   *
+   * @throws `key_not_found` if `from` is a single key that does not exist.
+   * @throws `precondition_failed` if a new name is taken, unless you set `existing`.
    */
   copy(from: CopySource, to: types.Bytes, options: CopyOptions = {}): Promise<CopyResult> {
     return copy(this.api, "/copy", from, to, options);
@@ -193,7 +234,19 @@ export class RaftClient {
     return copy(this.api, "/move", from, to, options);
   }
 
-  /** Puts text, bytes, a stream, or a `Blob` or `File` with its type. `putJson` takes any value. */
+  /**
+   * Stores text, bytes, a stream, a `Blob` or a `File`. Without an option of {@link Lifetime}, it removes the key's TTL
+   * or lease.
+   *
+   * @throws `precondition_failed` if one of the {@link Conditions} does not hold.
+   * @throws `too_large` if the value exceeds 1 MiB.
+   * @throws `lease_not_found` if the `lease` has ended.
+   * @example
+   * ```ts
+   * const { created } = await raft.put("invite/ada", "pending", { ifAbsent: true, ttlMs: 60_000 });
+   * console.log(created); // true
+   * ```
+   */
   put(
     key: types.Bytes,
     value: types.Bytes | Blob | ReadableStream<Uint8Array>,
@@ -202,7 +255,7 @@ export class RaftClient {
     return put(this.api, key, value, options);
   }
 
-  /** Puts a value as JSON. */
+  /** Like `put`, but stores any value as JSON, by default with the content type `application/json`. */
   async putJson(
     key: types.Bytes,
     value: unknown,
@@ -214,7 +267,7 @@ export class RaftClient {
     });
   }
 
-  /** The milliseconds that a key has left: `Infinity` without a TTL, and null if the key does not exist. */
+  /** Returns the milliseconds until a key expires, `Infinity` if it has no TTL, or null if it does not exist. */
   getTtl(key: types.Bytes, options: CallOptions = {}): Promise<number | null> {
     return getTtl(this.api, key, options);
   }
@@ -227,7 +280,7 @@ export class RaftClient {
     return setTtl(this.api, key, ttlMs, options);
   }
 
-  /** `deleted` is 0 if the key did not exist. */
+  /** Deletes a key. A missing key is not an error: `deleted` is then 0. */
   delete(
     key: types.Bytes,
     options: types.DeleteOptions & CallOptions = {},
@@ -236,9 +289,10 @@ export class RaftClient {
   }
 
   /**
-   * Deletes a key and returns it. If several callers race, only one gets it. Null if it did not exist.
+   * Deletes a key and returns its entry, or null if it did not exist. If several callers race, only one gets the entry.
    *
-   * Throws `answer_too_large` for a value above 1.25 MiB, from etcd's API or an import. `get` it, and `delete` it with `ifRevision`.
+   * @throws `answer_too_large` for a value above 1.25 MiB, which only etcd's API or an import can store. `get` such a
+   * value, and `delete` it with `ifRevision`.
    */
   async take(
     key: types.Bytes,
@@ -253,7 +307,13 @@ export class RaftClient {
     return { revision, deleted: results[0]?.deleted ?? 0, previous: results[0]?.previous ?? [] };
   }
 
-  /** Adds `by` to a number. A missing key counts as 0. */
+  /**
+   * Adds `by`, by default 1, to the number in a key. A missing key counts as 0.
+   *
+   * @throws `not_a_number` or `number_overflow` unless the value and the sum are 64-bit integers.
+   * @throws `number_below_min` or `number_above_max` if the sum is beyond `min` or `max`. The key then stays as it is,
+   * and the error's `facts` have `key`, `by` and the bound.
+   */
   increment(
     key: types.Bytes,
     by: number | bigint = 1,
@@ -263,8 +323,21 @@ export class RaftClient {
   }
 
   /**
-   * Replaces a JSON value with the result of `modify`, and returns the new value. A missing key is passed as `undefined`.
-   * After a conflict, `modify` runs again.
+   * Replaces a JSON value with the result of `modify`, and returns the new value. A missing key is passed as
+   * `undefined`. After a conflict, `modify` runs again. If it throws, the call throws that error and writes nothing.
+   *
+   * Concurrent updates of one key in an isolate or process share their requests instead of conflicting, if their
+   * clients have the same address, token and group. Their functions run in turn, each in the context of its own
+   * request, and each update gets its own revision. If one function keeps the others waiting for a second, they commit
+   * without it. A client with `stream` or with its own `fetch` function shares with no other client.
+   *
+   * @throws `timeout` if conflicts continue for longer than `timeoutMs`.
+   * @throws `invalid_parameter` if the value contains `NaN`, `Infinity` or an invalid date.
+   * @example
+   * ```ts
+   * const tags = await raft.update<string[]>("post/1/tags", (old = []) => [...old, "raft"]);
+   * console.log(tags); // [ 'raft' ]
+   * ```
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- As for `JSON.parse`: `(list = []) => …` must compile without a type.
   update<Value = any>(
@@ -294,8 +367,24 @@ export class RaftClient {
   }
 
   /**
-   * Runs `work` as a serializable transaction, and returns its result. After a conflict it runs again, so it should have no
-   * other effects. If it throws, nothing is written. It can write 128 keys. If it writes, it can read 3,000.
+   * Runs `work` as a serializable transaction, commits its writes together, and returns its result. After a conflict,
+   * `work` runs again, so it should have no other effects. If it throws, the call throws that error and writes nothing.
+   * See docs/build/transactions.md.
+   *
+   * @throws `too_many_operations` if it writes more than 128 keys, or writes and also reads more than 3,000.
+   * @throws `timeout` if conflicts continue for longer than `timeoutMs`.
+   * @example
+   * ```ts
+   * await raft.putJson("seats/free", 3);
+   * const left = await raft.transaction(async (tx) => {
+   *   const free = (await tx.getJson<number>("seats/free")) ?? 0;
+   *   if (free === 0) throw new Error("Sold out");
+   *   await tx.putJson("seats/free", free - 1);
+   *   await tx.put("seats/ada", "booked");
+   *   return free - 1;
+   * });
+   * console.log(left); // 2
+   * ```
    */
   transaction<Result>(
     work: (tx: Transaction) => Result | Promise<Result>,
@@ -304,7 +393,18 @@ export class RaftClient {
     return transaction(this.api, work, options);
   }
 
-  /** Counts a call against a rate limit that all regions share. A refusal is no error, and counts nothing. */
+  /**
+   * Counts a call against a rate limit that all regions share. A denied call does not throw, and adds nothing to the
+   * count. A name above 256 bytes is shortened to its first 223 bytes and a digest. See docs/build/rate-limits.md.
+   *
+   * @throws `invalid_name` if the name is empty.
+   * @throws `invalid_parameter` if a number is `NaN` or negative.
+   * @example
+   * ```ts
+   * const { allowed, remaining } = await raft.limit("sign-in/ada", { max: 5, windowMs: 60_000 });
+   * console.log(allowed, remaining); // true 4
+   * ```
+   */
   limit(name: string, options: LimitOptions): Promise<LimitResult> {
     return limit(this.api, name, options);
   }
@@ -320,29 +420,61 @@ export class RaftClient {
   }
 
   /**
-   * Like `withLock`, for up to `slots` callers at a time, in the order of their arrival. Throws `lock_held` after `waitMs`,
-   * and `lock_not_held` if the permit was lost during the work.
+   * Like `withLock`, for up to `slots` callers at a time, in the order of their arrival.
+   *
+   * @throws `lock_held` if no permit is free within `waitMs`.
+   * @throws `lock_not_held` if the permit is lost before the work ends.
    */
   withPermit<Result>(name: string, options: PermitOptions, work: Work<KeptPlace, Result>): Promise<Result>;
+  /** The same, with `work` before the options. */
   withPermit<Result>(name: string, work: Work<KeptPlace, Result>, options: PermitOptions): Promise<Result>;
   withPermit<Result>(name: string, ...rest: EitherOrder<PermitOptions, Work<KeptPlace, Result>>): Promise<Result> {
     return withPermit(this.api, name, ...optionsAndWork(rest));
   }
 
   /**
-   * Lets one caller of a name run `work`, and returns its result to all, as parsed JSON. If the work throws or its caller
-   * dies, another caller runs it. Throws `lock_held` after `waitMs`, and `lock_not_held` if this caller's lease was lost
-   * during the work.
+   * Lets one caller of a name run `work`, and returns its result to all callers. If the work throws or its caller
+   * crashes, another caller runs it.
+   *
+   * The result is stored as JSON, and every caller gets it parsed again. `undefined`, a `Uint8Array` and an entry from
+   * `get` come back as they were, but each byte takes about 12 bytes of JSON.
+   *
+   * If the work succeeds but its result can't be stored, the work still counts as done, and all callers get the error.
+   * If even that error can't be stored, the call throws an `ambiguous` error, and another caller runs the work again
+   * after `leaseTtlMs`.
+   *
+   * @throws `lock_held` if another caller is still working after `waitMs`.
+   * @throws `lock_not_held` if this caller's lease is lost before the work ends.
+   * @throws `too_large` if the result exceeds 1 MiB, and `invalid_body` if it is not serializable, as with a
+   * `Response`.
+   * @throws `quota_exceeded` or `store_full` if the store has refused the result.
    */
   once<Result>(name: string, options: OnceOptions, work: Work<KeptPlace, Result>): Promise<Result>;
+  /** The same, with `work` before the options. */
   once<Result>(name: string, work: Work<KeptPlace, Result>, options?: OnceOptions): Promise<Result>;
   once<Result>(name: string, ...rest: EitherOrder<OnceOptions, Work<KeptPlace, Result>>): Promise<Result> {
     return once(this.api, name, ...optionsAndWork(rest));
   }
 
-  /** Begins a transaction: `await raft.txn().if(key("a").isAbsent()).then(key("a").put("1")).commit()`. */
+  /**
+   * Begins a transaction of conditions and operations, which takes one request. Build them with {@link key}.
+   *
+   * @example
+   * ```ts
+   * import { key } from "durable-raft/client";
+   *
+   * const { succeeded } = await raft.txn().if(key("owner").isAbsent()).then(key("owner").put("ada")).commit();
+   * console.log(succeeded); // true
+   * ```
+   */
   txn(): TxnBuilder;
-  /** Runs `success` if all compares hold, otherwise `failure`, atomically at one revision. */
+  /**
+   * Takes the same transaction as an object. It runs `success` if all conditions hold and otherwise `failure`,
+   * atomically at one revision.
+   *
+   * @throws `duplicate_key` if it writes a key twice.
+   * @throws `too_many_operations` beyond the limits in docs/reference/limits.md.
+   */
   txn<const Given extends types.Txn>(txn: Given, options?: WriteOptions): Promise<TypedTxnResult<Given>>;
   txn(txn?: types.Txn, options: WriteOptions = {}): unknown {
     if (txn !== undefined) return transact(this.api, txn, options);
@@ -351,21 +483,36 @@ export class RaftClient {
   }
 
   /**
-   * Sends up to 1,000 independent writes in one request, in order. Each has its own result or error. The call throws if no
-   * result is known, or if an operation is malformed or too large, in which case nothing is written.
+   * Runs up to 1,000 independent operations in order, with one request, and returns a result or an error for each. The
+   * call throws if no result is known. It also throws if an operation is malformed or too large, and then writes
+   * nothing.
    */
   batch(operations: readonly types.Operation[], options: WriteOptions = {}): Promise<BatchResult[]> {
     return batch(this.api, operations, options);
   }
 
   /**
-   * Reports `reset`, the current entries as puts, `current`, and then each change. If the next changes are no longer in the
-   * history, it starts over with `reset`.
+   * With `initial: true`, reports `reset`, the current entries as puts, `current`, and then each change. If the next
+   * changes are no longer in the history, it starts over with `reset`.
    */
   watch(options: InitialWatchOptions): Opening<InitialWatch, InitialMessage>;
   /**
-   * Reports changes once and in order, through outages. `await` it to know that the watch has started, or loop over it. The
-   * last message is `compacted`, if the next changes are no longer in the history.
+   * Reports the changes of keys once and in order, through outages. `await` returns the watch once it has started, and
+   * `for await` yields its messages. If the next changes are no longer in the history, the last message is `compacted`.
+   * See docs/build/watches.md.
+   *
+   * @throws `compacted` if the first changes are no longer in the history.
+   * @throws `invalid_body` if the options select no keys.
+   * @example
+   * ```ts
+   * const watch = await raft.watch({ prefix: "flags/" });
+   * await raft.put("flags/dark", "on");
+   * for await (const message of watch) {
+   *   if (message.type !== "changes") continue;
+   *   console.log(message.changes[0]?.entry.key); // flags/dark
+   *   break;
+   * }
+   * ```
    */
   watch(options: types.WatchOptions & CallOptions): Opening<RaftWatch, types.WatchMessage<types.ClientEntry>>;
   watch(options: InitialWatchOptions | types.WatchOptions): unknown {
@@ -376,12 +523,20 @@ export class RaftClient {
     return opening(withAdvice(this.api.server, start));
   }
 
-  /** Opens a session, and returns its id for `connect`. It expires after `ttlMs` without a write, by default an hour. */
+  /**
+   * Opens a session, and returns its id for the option `session` of `connect`. It expires after `ttlMs` without a
+   * write, by default an hour.
+   */
   async openSession(ttlMs?: number, options: CallOptions = {}): Promise<string> {
     return await this.api.openSession(ttlMs, options);
   }
 
-  /** Grants a lease. Keys that are put with its id are deleted when it ends. Throws `lease_exists` if the chosen `id` is taken. */
+  /**
+   * Grants a lease. Keys that are put with its id are deleted when it ends. The option `id` chooses the id, a 64-bit
+   * integer in decimal digits.
+   *
+   * @throws `lease_exists` if the chosen `id` is taken.
+   */
   grantLease(
     ttlMs: number,
     options: { readonly id?: string } & CallOptions = {},
@@ -389,90 +544,151 @@ export class RaftClient {
     return coordination.grantLease(this.api, ttlMs, options);
   }
 
-  /** Renews a lease. Returns its new time to live in milliseconds. */
+  /**
+   * Renews a lease, and returns its new TTL in milliseconds.
+   *
+   * @throws `lease_not_found` if the lease has ended.
+   */
   keepAlive(lease: string, options: CallOptions = {}): Promise<number> {
     return coordination.keepAlive(this.api, lease, options);
   }
 
-  /** The time that a lease has left, in milliseconds. Throws `lease_not_found` if it has ended. */
+  /**
+   * Returns the milliseconds that a lease has left.
+   *
+   * @throws `lease_not_found` if the lease has ended.
+   */
   timeToLive(lease: string, options: CallOptions = {}): Promise<number> {
     return coordination.timeToLive(this.api, lease, options);
   }
 
-  /** Revokes a lease, and deletes its keys. */
+  /**
+   * Ends a lease, and deletes its keys.
+   *
+   * @throws `lease_not_found` if the lease has already ended.
+   */
   revokeLease(lease: string, options: CallOptions = {}): Promise<void> {
     return coordination.revokeLease(this.api, lease, options);
   }
 
-  /** Grants a lease, renews it until the work is done, and revokes it. `signal` is aborted when the lease is lost. */
+  /**
+   * Grants a lease, renews it while `work` runs, and revokes it afterwards. Returns the result of `work`.
+   *
+   * @throws `lease_not_found` if the lease is lost before the work ends.
+   */
   withLease<Result>(options: KeepOptions, work: Work<KeptLease, Result>): Promise<Result>;
+  /** The same, with `work` before the options. */
   withLease<Result>(work: Work<KeptLease, Result>, options?: KeepOptions): Promise<Result>;
   withLease<Result>(...rest: EitherOrder<KeepOptions, Work<KeptLease, Result>>): Promise<Result> {
     return withLease(this.api, ...optionsAndWork(rest));
   }
 
-  /** Tries to acquire a lock, and waits for it up to `waitMs`. If another caller still has it then, `held` is false. */
+  /**
+   * Tries to acquire a lock, and waits for it up to `waitMs`. If another caller still has it then, `held` is false.
+   * Unlike with `withLock`, you must renew and release the lock yourself.
+   */
   lock(name: string, options: types.HoldOptions & CallOptions = {}): Promise<types.Held> {
     return coordination.hold(this.api, "locks", name, options);
   }
 
-  /** Returns the new time to live in milliseconds. Throws `lock_not_held` if the lock is not held. */
+  /**
+   * Renews a lock, and returns its new TTL in milliseconds.
+   *
+   * @throws `lock_not_held` if the lock was lost.
+   */
   renewLock(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<number> {
     return coordination.renewWaiter(this.api, "locks", name, waiter, options);
   }
 
-  /** Returns false if the lock was no longer held. After a lost answer, a lock that is gone counts as released. */
+  /**
+   * Releases a lock. Returns false if it was no longer held. After a lost response it returns true, because the first
+   * attempt may have released it.
+   */
   unlock(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
     return coordination.leaveQueue(this.api, "locks", name, waiter, options);
   }
 
-  /** Null if the lock is free. */
+  /** Returns the holder of a lock, or null if the lock is free. */
   lockHolder(name: string, options: CallOptions = {}): Promise<types.Holder | null> {
     return coordination.holder(this.api, "locks", name, options);
   }
 
   /**
-   * Waits for a lock, holds it during the work, and releases it. `signal` is aborted when the lock is lost, before another
-   * client can have it. Throws `lock_not_held` then, and `lock_held` after `waitMs`.
+   * Waits for a lock, renews it while `work` runs, and releases it. Returns the result of `work`. If the lock is lost,
+   * the work's `signal` is aborted before another caller can acquire it. See docs/build/locks.md.
+   *
+   * @throws `lock_held` if the lock is not free within `waitMs`.
+   * @throws `lock_not_held` if the lock is lost before the work ends.
+   * @example
+   * ```ts
+   * const report = await raft.withLock("report", { waitMs: 5000 }, async ({ signal }) => {
+   *   await raft.put("report/state", "written", { signal });
+   *   return "done";
+   * });
+   * console.log(report); // done
+   * ```
    */
   withLock<Result>(name: string, options: PlaceOptions, work: Work<KeptPlace, Result>): Promise<Result>;
+  /** The same, with `work` before the options. */
   withLock<Result>(name: string, work: Work<KeptPlace, Result>, options?: PlaceOptions): Promise<Result>;
   withLock<Result>(name: string, ...rest: EitherOrder<PlaceOptions, Work<KeptPlace, Result>>): Promise<Result> {
     return whileHeld(this.api, "locks", name, ...optionsAndWork(rest));
   }
 
-  /** Enters an election, and waits up to `waitMs` to become its leader. */
+  /**
+   * Enters an election, and waits up to `waitMs` to become its leader. If another caller still leads then, `held` is
+   * false.
+   */
   campaign(name: string, options: types.HoldOptions & CallOptions = {}): Promise<types.Held> {
     return coordination.hold(this.api, "elections", name, options);
   }
 
-  /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
+  /**
+   * Changes the value of an election's leader.
+   *
+   * @throws `not_elected` if this candidate does not lead.
+   */
   proclaim(name: string, waiter: types.PlaceName, value: types.Bytes, options: CallOptions = {}): Promise<void> {
     return coordination.proclaim(this.api, name, waiter, value, options);
   }
 
-  /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
+  /**
+   * Renews a candidacy, and returns its new TTL in milliseconds.
+   *
+   * @throws `not_elected` if the candidacy has ended.
+   */
   renewCandidacy(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<number> {
     return coordination.renewWaiter(this.api, "elections", name, waiter, options);
   }
 
-  /** Returns false if the candidacy had already ended. */
+  /**
+   * Gives up a candidacy. Returns false if it had already ended. After a lost response it returns true, because the
+   * first attempt may have ended it.
+   */
   resign(name: string, waiter: types.PlaceName, options: CallOptions = {}): Promise<boolean> {
     return coordination.leaveQueue(this.api, "elections", name, waiter, options);
   }
 
-  /** Null if there is no leader. */
+  /** Returns the leader of an election, or null if it has none. */
   leader(name: string, options: CallOptions = {}): Promise<types.Holder | null> {
     return coordination.holder(this.api, "elections", name, options);
   }
 
-  /** Reports the leader of an election, and each change. */
+  /**
+   * Reports the leader of an election, and each change. `await` returns the observer, and `for await` yields each
+   * {@link Leadership}.
+   */
   observe(name: string, options: CallOptions = {}): Opening<RaftObserver, Leadership> {
     return opening(new Promise<RaftObserver>((resolve) => resolve(new RaftObserver(this.api.server, name, options))));
   }
 
-  /** Waits to become the leader, leads during the work, and resigns. `signal` is aborted when the leadership is lost. */
+  /**
+   * Like `withLock`, for an election: waits to become its leader, leads while `work` runs, and resigns.
+   *
+   * @throws `not_elected` if this caller does not lead within `waitMs`, or loses the leadership before the work ends.
+   */
   withLeadership<Result>(name: string, options: PlaceOptions, work: Work<KeptPlace, Result>): Promise<Result>;
+  /** The same, with `work` before the options. */
   withLeadership<Result>(name: string, work: Work<KeptPlace, Result>, options?: PlaceOptions): Promise<Result>;
   withLeadership<Result>(name: string, ...rest: EitherOrder<PlaceOptions, Work<KeptPlace, Result>>): Promise<Result> {
     return whileHeld(this.api, "elections", name, ...optionsAndWork(rest));
@@ -480,12 +696,23 @@ export class RaftClient {
 }
 
 /**
- * Returns a client for a binding or a URL. Without either, a Worker gets its binding `RAFT`, or else the store that it exports,
- * and other programs get `http://localhost:8787`.
+ * Returns a client for a binding or a URL. It opens no connection, so a Worker may call it for each request or at
+ * module level.
  *
- * It opens no connection, so a Worker may call it for each request or at module level. Throws a `RaftError` for an invalid option.
+ * @example
+ * ```ts
+ * import { connect } from "durable-raft/client";
+ *
+ * const raft = connect("http://localhost:8787");
+ * await raft.put("motd", "Hello");
+ * console.log(await raft.getText("motd")); // Hello
+ * ```
  */
 export function connect(store: RaftBinding | string | URL, options?: Omit<ConnectOptions, "url">): RaftClient;
+/**
+ * Without a `url`, a Worker gets its binding `RAFT`, or else the store that it exports. Other programs get
+ * `http://localhost:8787`.
+ */
 export function connect(options?: ConnectOptions): RaftClient;
 export function connect(store?: RaftBinding | string | URL | ConnectOptions, options: ConnectOptions = {}): RaftClient {
   if (store === undefined) {

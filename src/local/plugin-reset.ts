@@ -10,10 +10,9 @@ interface Plugin {
 }
 
 /**
- * Use it in place of `reset` from `cloudflare:test`. It does the same, and also empties the nodes that have left memory. It works
- * only in Cloudflare's Vitest plugin: a cluster from `startCluster` has its own `reset`.
- *
- *     afterEach(() => reset());
+ * Deletes all data between two tests in Cloudflare's Vitest plugin, as in `afterEach(() => reset())`. Use it in place
+ * of `reset` from `cloudflare:test`, which misses the nodes that have left memory. It works only in the plugin: a
+ * cluster from `startCluster` has its own `reset`.
  */
 export async function reset(): Promise<void> {
   const plugin = await loadPlugin();

@@ -19,11 +19,15 @@ export { reset } from "./plugin-reset.ts";
 
 export interface TestClusterOptions {
   /**
-   * The Wrangler configuration or `cloudflare.config.ts` of the Worker to run; by default the one in the current folder.
-   * Without one there, or with null, the store runs as this package ships it.
+   * The Wrangler configuration or `cloudflare.config.ts` of the Worker to run. Default: the one in the current folder.
+   * With null, or if the project has no configuration, the cluster runs only the store, with the variables of a new
+   * project.
    */
   readonly config?: string | null;
-  /** The configurations of other Workers that it binds. If one of them has the store, clients and faults reach that one. */
+  /**
+   * The configurations of other Workers that yours binds. `fetch` and `runCron` reach your own Worker. `connect`, and
+   * faults such as `stopLeader`, reach the first Worker that has the store's nodes.
+   */
   readonly workers?: readonly string[];
   /** The name of an `[env]` in the configuration, or a mode of `cf`. */
   readonly env?: string;
@@ -31,11 +35,14 @@ export interface TestClusterOptions {
   readonly vars?: Readonly<Record<string, unknown>>;
   /** The `API_TOKEN` to require; by default the project's, or none. */
   readonly token?: string;
-  /** Adds the distances, limits and timing of Cloudflare's network. An election then takes seconds. */
+  /**
+   * Simulates Cloudflare's network: the delays between regions, and its limits on calls. An election then takes
+   * seconds.
+   */
   readonly network?: boolean;
   /** The port of 127.0.0.1 to listen on; by default a free one. */
   readonly port?: number;
-  /** Called with each line that the Worker and the nodes log. */
+  /** Receives each line that the Worker and the nodes log. Without it, the nodes' log is not printed. */
   readonly onLog?: (line: string) => void;
 }
 
@@ -43,7 +50,10 @@ export interface TestClusterOptions {
 export interface GroupOptions {
   /** A group of the store, or the name of a replicated object; by default `default`. */
   readonly group?: string;
-  /** The binding of a replicated class; by default `RAFT_NODE`, or else that of the first class. */
+  /**
+   * The binding of a replicated class, such as `CART`. By default `leader` asks `RAFT_NODE`, or else the first class,
+   * and `stopLeader` stops a node in each class that has an object of this name.
+   */
   readonly binding?: string;
 }
 
@@ -57,35 +67,62 @@ export interface TestNode {
 export interface TestCluster extends AsyncDisposable {
   /** The Worker's origin, such as `http://127.0.0.1:40123`. */
   readonly url: string;
-  /** Returns a client of the store, with the address, the path of `mountStore` and the token. */
+  /** Returns a client of the store, even if your Worker serves no HTTP API. */
   connect(options?: ConnectOptions): RaftClient;
-  /** Calls the Worker at a path. Adds the token, unless the request has a header Authorization. */
+  /** Calls your Worker at a path. It adds the API token, unless the request has an `Authorization` header. */
   fetch(path: string, init?: RequestInit): Promise<Response>;
-  /** Waits until the group has a leader. Throws after 20 seconds. */
+  /** Waits until the group has a leader, and returns it. Throws after 20 seconds. */
   leader(options?: GroupOptions): Promise<TestNode>;
-  /** Crashes the leader, and returns it. It keeps its storage, and stays down until `heal`. */
+  /**
+   * Crashes the leader, and returns it. It keeps its data, and stays down until `heal`. The next request makes the
+   * nodes elect a new leader at once.
+   */
   stopLeader(options?: GroupOptions): Promise<TestNode>;
-  /** Cuts the nodes in a region off from all others and from the Worker, until `heal`. Throws if it has no node. */
+  /**
+   * Disconnects the nodes in a region from all others and from the Worker, until `heal`. Throws if the region has no
+   * node.
+   *
+   * If the leader is among them, the others start an election after three seconds. To change that time, add a table
+   * `laptop` to `RAFT_TIMINGS`.
+   */
   cutOff(region: string): Promise<void>;
-  /** Starts all stopped nodes, and reconnects all regions. */
+  /** Ends all faults: it starts the stopped nodes, and reconnects all regions. */
   heal(): Promise<void>;
   /**
-   * Lets this time pass at once, for `Date` in the Worker, TTLs, limits, and the alarms of replicated objects. Returns when all
-   * that became due has run. Throws if a group has no leader for 20 seconds. The clock stays ahead until `reset`.
+   * Moves the clock of your Worker and its groups forward, and returns when everything that became due has run. The
+   * clock then keeps running, and stays ahead until `reset`. The code that moves it is only in the test's bundle.
+   *
+   * - Keys, tokens, results of `once`, rate limits and cached reads expire. So do leases and locks, because their
+   *   holders get no time to renew them.
+   * - Alarms, scheduled methods and effects of replicated objects run in order, each at its own time. After 1,000 such
+   *   stops, the remaining time passes in one step.
+   * - WebSocket clients stay connected, but are missing from `connected()` for up to 6 seconds.
+   * - Cron triggers, `setTimeout` callbacks and the alarms of plain Durable Objects do not fire.
+   * - Only your Worker and the one with the store see the new time. The test, other Workers and bindings keep the real
+   *   time.
+   *
+   * @throws if a group has no leader for 20 seconds. So first end any fault that leaves a group without a majority.
    */
   advance(ms: number): Promise<void>;
-  /** What `Date.now()` returns in the Worker. */
+  /** Returns what `Date.now()` returns in the Worker, which is ahead of the test's own clock after `advance`. */
   now(): number;
-  /** Runs the Worker's `scheduled` handler to its end, and throws if it fails. `cron` becomes `controller.cron`; by default `0 * * * *`. */
+  /**
+   * Awaits your Worker's `scheduled` handler, and throws if it fails. The handler gets `cron` as `controller.cron`, by
+   * default `0 * * * *`.
+   */
   runCron(cron?: string): Promise<void>;
   /**
-   * Restarts the Workers and all objects, as a deploy does. Memory, connections and faults end; the data and the address stay.
-   * With `changes`, the code is bundled again, from another `config` or with further `vars`. They last until `reset`.
+   * Simulates a deploy, and returns when the Worker serves again. It ends all instances, calls, WebSockets and faults.
+   * Storage, alarms and the address stay.
+   *
+   * With `changes`, the code is bundled again, from another `config` or with further `vars`. Both releases need the
+   * same Worker and class names, because the data belongs to those names. `reset` returns to the release with which the
+   * cluster started.
    */
   restart(changes?: Pick<TestClusterOptions, "config" | "vars">): Promise<void>;
   /** Deletes all data and ends all faults. The address stays, and clients keep working. */
   reset(): Promise<void>;
-  /** Ends the process, and deletes its data. */
+  /** Ends the cluster and deletes its data, as `await using` does. */
   stop(): Promise<void>;
 }
 
@@ -105,11 +142,15 @@ interface Running extends LocalCluster {
 const readyMs = 120_000;
 
 /**
- * Starts the project's Worker with its nodes, and returns when it serves. Needs Wrangler or `cf` in the project.
+ * Runs your Worker and its nodes in Miniflare, with empty data, and returns when the Worker serves. It needs Node 22.13
+ * or later, and Wrangler or `cf` in the project.
  *
- *     await using cluster = await startCluster();
- *     await cluster.stopLeader();
- *     await cluster.connect().put("key", "value");
+ * @example
+ * ```js
+ * await using cluster = await startCluster();
+ * await cluster.stopLeader();
+ * await cluster.connect().put("key", "value");
+ * ```
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { config = findConfiguration(process.cwd()) ?? null } = options;

@@ -180,9 +180,10 @@ export const internalHeader = {
   storage: "x-raft-storage",
 } as const;
 
+/** A linearizable read sees every completed write. A stale read returns the state of one node, which may lag. */
 export type Consistency = "linearizable" | "stale";
 
-/** Requirements of a read beyond its consistency. */
+/** Requirements of a read beyond its consistency. @inline */
 export interface ReadBounds {
   /** Within this many milliseconds before the read, its state must have been the newest one at some time. */
   readonly maxStalenessMs?: number;
@@ -296,7 +297,8 @@ export interface PeerStatus {
   readonly lastContactMs: number | null;
   /** The 99th percentile of the round-trip time in milliseconds. 0 until it is known. */
   readonly roundTripMs: number;
-  /** Missing if the leader runs a release before 0.3.0. */
+  // Missing if the leader runs a release before 0.3.0.
+  /** The median of the round-trip time in milliseconds. */
   readonly medianRoundTripMs?: number;
   /** Why the peer does not get a snapshot that it needs. Missing if nothing prevents it. */
   readonly problem?: string;
@@ -397,7 +399,8 @@ export interface NodeStatus {
   readonly standingReason: string | null;
   /** Such as `AMS`. Missing unless `RAFT_TRACE_URL` has revealed it. */
   readonly dataCenter?: string;
-  /** The newest rules of a committed entry (`StateMachine.rules`). They never fall. Missing before 0.5.0. */
+  // Missing before 0.5.0.
+  /** The newest rules of a committed entry (`StateMachine.rules`). They never fall. */
   readonly storedRules?: number;
   /** Distinguishes groups of the same name. Each recovery changes it. */
   readonly groupId: string;
@@ -405,9 +408,10 @@ export interface NodeStatus {
   readonly generation: number;
   /** Distinguishes the storages that a node has had. */
   readonly storageId: string;
-  /** The settings of the group, as far as this node knows. Missing from nodes before 0.2.0. */
+  // Missing from nodes before 0.2.0, as is `store`.
+  /** The settings of the group, as far as this node knows. */
   readonly settings?: GroupSettings;
-  /** Missing from nodes before 0.2.0. */
+  /** The size and the limit of its storage. */
   readonly store?: StoreStatus;
   /** Present while this node takes no part in its group, because it has failed repeatedly. */
   readonly paused?: {
@@ -433,7 +437,8 @@ export interface NodeStatus {
   readonly readMethods?: readonly string[];
   /** See `StateMachine.unseenRefusal`. */
   readonly unseenRefusal?: { readonly method: string; readonly reason: string; readonly atMs: number };
-  /** Both are missing from nodes before 0.3.0. */
+  // Missing from nodes before 0.3.0, as is `usage`.
+  /** The release that the node runs. */
   readonly version?: string;
   readonly usage?: NodeUsage;
   /** Present while this node leads. */

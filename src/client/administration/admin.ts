@@ -27,10 +27,23 @@ const graceMs = 5000;
 const recoveryConfirmation = "the majority is gone for good and committed writes may be lost";
 
 /**
- * Uses the address, token and group of a client. Fields, options and results have the names of the HTTP API.
+ * Administers a deployment with the address, token and group of a client. Options and results have the field names of
+ * the HTTP API, such as `keep_revisions`, and times are strings in RFC 3339. A client with a binding can manage groups.
+ * For tokens, members, status and backups, connect with a URL.
  *
- * All methods throw a `RaftError`. Each makes a single attempt, because the server does not deduplicate most of these
- * changes.
+ * Each method makes one attempt, because the server does not deduplicate most of these changes. After an `ambiguous`
+ * error, read the state before you repeat the call.
+ *
+ * `timeoutMs` limits how long the server works on the call. The client waits five seconds longer, so that you get the
+ * server's more precise error.
+ *
+ * @example
+ * ```ts
+ * import { RaftAdmin } from "durable-raft/client";
+ *
+ * const { members } = await new RaftAdmin(raft).listMembers();
+ * console.log(members.length); // 3
+ * ```
  */
 export class RaftAdmin {
   private readonly server: Server;
@@ -45,18 +58,30 @@ export class RaftAdmin {
     return await this.call("GET", "/v1/token", "role", options);
   }
 
+  /** Returns a page of tokens, without their secrets. */
   async listTokens(options: types.PageOptions = {}): Promise<types.TokenPage> {
     return await this.call("GET", "/v1/tokens", "tokens", options);
   }
 
+  /**
+   * Returns a token, without its secret.
+   *
+   * @throws `not_found` if no token has this id.
+   */
   async getToken(id: string, options: CallOptions = {}): Promise<types.Token> {
     return await this.call("GET", `/v1/tokens/${segment(id)}`, "role", options);
   }
 
+  /** Creates a token, and returns it with its secret. See docs/operate/access.md for roles and quotas. */
   async createToken(token: types.NewToken, options: CallOptions = {}): Promise<types.TokenWithSecret> {
     return await this.call("POST", "/v1/tokens", "token", options, token);
   }
 
+  /**
+   * Changes a token's name, rights, expiry or quotas. Fields that the change leaves out stay as they are.
+   *
+   * @throws `not_found` if no token has this id.
+   */
   async updateToken(
     id: string,
     change: types.TokenChange,
@@ -65,12 +90,21 @@ export class RaftAdmin {
     return await this.call("PATCH", `/v1/tokens/${segment(id)}`, "role", options, change);
   }
 
-  /** Gives a token a new secret. */
+  /**
+   * Gives a token a new secret. The earlier secrets stay valid for the `overlap`.
+   *
+   * @throws `not_found` if no token has this id.
+   */
   async rotateToken(id: string, options: types.RotateOptions = {}): Promise<types.TokenWithSecret> {
     const { overlap, ...rest } = checked(options);
     return await this.call("POST", `/v1/tokens/${segment(id)}/rotate`, "token", rest, { overlap });
   }
 
+  /**
+   * Revokes a token. With `disconnect`, it also closes the token's open connections.
+   *
+   * @throws `not_found` if no token has this id.
+   */
   async revokeToken(id: string, options: types.DisconnectOptions = {}): Promise<types.Revocation> {
     return await this.call("DELETE", `/v1/tokens/${segment(id)}`, "deleted", options);
   }
@@ -80,28 +114,37 @@ export class RaftAdmin {
     return await this.call("GET", "usage", "quotas", { ...checked(options), token: tokenId });
   }
 
+  /** Returns a page of groups, in the order of their names. */
   async listGroups(options: types.GroupListOptions = {}): Promise<types.GroupPage> {
     return await this.call("GET", "/v1/groups", "groups", options);
   }
 
+  /**
+   * Returns a group's nodes, settings, state and size.
+   *
+   * @throws `not_found` for an unknown name, and `group_deleted` for a deleted group.
+   */
   async getGroup(name: string, options: CallOptions = {}): Promise<types.Group> {
     return await this.call("GET", `/v1/groups/${segment(name)}`, "group", options);
   }
 
-  /** Creates a group, or changes its nodes and settings. `recreate` reuses the name of a deleted group. */
+  /** Creates a group, or changes its nodes and settings. */
   async putGroup(
     name: string,
     change: types.GroupChange = {},
     options: {
+      /** Reuses the name of a deleted group. */
       readonly recreate?: boolean | undefined;
-      /** For the name of a partition: refuses it if partitions with another number exist. */
+      /**
+       * Refuses to create a partition, such as `orders._p8.0`, if `orders` already has another number of partitions.
+       */
       readonly partitioned?: boolean | undefined;
     } & CallOptions = {},
   ): Promise<types.Group> {
     return await this.call("PUT", `/v1/groups/${segment(name)}`, "group", options, change);
   }
 
-  /** Permanently deletes a group with all its data. */
+  /** Permanently deletes a group with all its data, **without asking for confirmation**. */
   async deleteGroup(name: string, options: types.GroupDeletionOptions = {}): Promise<types.GroupDeletion> {
     return await this.call("DELETE", `/v1/groups/${segment(name)}`, "remaining", {
       ...checked(options),
@@ -109,17 +152,17 @@ export class RaftAdmin {
     });
   }
 
-  /** Returns the state of each node. It does not wake an idle group. */
+  /** Returns the state of the client's group and of each of its nodes. It does not wake an idle group. */
   async status(options: CallOptions = {}): Promise<types.GroupState> {
     return await this.call("GET", "cluster", "nodes", options);
   }
 
-  /** Returns the health of all groups. It calls the nodes of an idle group once a day, or with `fresh`. */
+  /** Returns the health of all groups. It asks the nodes of an idle group once a day, or now with `fresh`. */
   async health(options: { readonly fresh?: boolean | undefined } & CallOptions = {}): Promise<types.DeploymentHealth> {
     return await this.call("GET", "/v1/deployment/health", "findings", options);
   }
 
-  /** Throws unless the leader serves a linearizable read. It wakes an idle group. */
+  /** Returns the group and its leader if a linearizable read succeeds, and throws otherwise. It wakes an idle group. */
   async ready(options: CallOptions = {}): Promise<{ readonly group: string; readonly leader: string }> {
     return await this.call("GET", "readyz", "leader", options);
   }
@@ -129,10 +172,12 @@ export class RaftAdmin {
     return (await this.read("metrics", requestOf("GET", options), false)).text;
   }
 
+  /** Returns the members of the client's group. */
   async listMembers(options: CallOptions = {}): Promise<types.Members> {
     return await this.call("GET", "cluster/members", "members", options);
   }
 
+  /** Adds a node to the client's group, and returns the members. See docs/operate/members.md. */
   async addMember(member: types.NewMember, options: types.ForceOptions = {}): Promise<types.Members> {
     const result = await this.call<types.Members>("POST", "cluster/members", "members", options, member);
     // A redirect can turn the request into a GET, whose response has the same form.
@@ -140,6 +185,7 @@ export class RaftAdmin {
     throw unexpected(true);
   }
 
+  /** Removes a node from the client's group, and returns the members. */
   async removeMember(id: string, options: types.ForceOptions = {}): Promise<types.Members> {
     return await this.call("DELETE", `cluster/members/${segment(id)}`, "members", options);
   }
@@ -154,7 +200,7 @@ export class RaftAdmin {
     return await this.call("POST", `cluster/members/${segment(id)}/demote`, "members", options);
   }
 
-  /** `to` defaults to the most up-to-date voter. */
+  /** Makes the voter `to` the leader, by default the most up-to-date one. */
   async transferLeadership(
     to?: string,
     options: CallOptions = {},
@@ -162,7 +208,10 @@ export class RaftAdmin {
     return await this.call("POST", "cluster/transfer", "leader", options, to === undefined ? undefined : { to });
   }
 
-  /** Restarts the group from one survivor after the permanent loss of its majority. Committed writes may be lost. */
+  /**
+   * Restarts the group from one survivor after the permanent loss of its majority. **It can lose committed writes, and
+   * does not ask for confirmation.** Read docs/operate/disaster-recovery.md first.
+   */
   async recover(node: string, options: types.ForceOptions = {}): Promise<types.Recovery> {
     return await this.call("POST", "cluster/recover", "warning", options, { node, confirm: recoveryConfirmation });
   }
@@ -172,11 +221,16 @@ export class RaftAdmin {
     return await this.call("POST", "compact", "compact_revision", options, { revision });
   }
 
+  /** Returns the ids of the group's leases. */
   async listLeases(options: CallOptions = {}): Promise<{ readonly leases: readonly { readonly id: string }[] }> {
     return await this.call("GET", "leases", "leases", options);
   }
 
-  /** Returns a lease with its keys. */
+  /**
+   * Returns a lease with its keys.
+   *
+   * @throws `lease_not_found` if the lease has ended.
+   */
   async getLease(id: string, options: CallOptions = {}): Promise<types.Lease> {
     return await this.call("GET", `leases/${segment(id)}?keys=true`, "granted_ttl_ms", options);
   }
@@ -208,12 +262,18 @@ export class RaftAdmin {
     return last.data as types.ImportResult;
   }
 
-  /** Abandons the unfinished restores into the group, so that health no longer names them. It changes no key. */
+  /**
+   * Stops the health report from listing the unfinished restores into the group, and returns their number. It changes
+   * no key.
+   */
   async abandonRestores(options: CallOptions = {}): Promise<{ readonly abandoned: number }> {
     return await this.call("DELETE", "restore", "abandoned", options);
   }
 
-  /** Streams all keys at one revision as lines of JSON. The export is complete only if its last line has `end`. */
+  /**
+   * Streams all keys at one revision as lines of JSON. **The export is complete only if its last line has `end`.**
+   * `timeoutMs` limits each step of the server.
+   */
   async exportKeys(options: types.ExportOptions = {}): Promise<Response> {
     const response = await this.request("export", requestOf("GET", options));
     if (/ndjson|gzip/.test(response.headers.get("content-type") ?? "")) return response;
@@ -270,7 +330,8 @@ export class RaftAdmin {
   }
 
   /**
-   * Calls any route, and returns its response if the status is 2xx. `timeoutMs` limits the time until the headers arrive.
+   * Calls any route of the HTTP API. It returns the response if the status is 2xx, and throws otherwise. `timeoutMs`
+   * limits the time until the headers arrive.
    *
    * @param path relative to the client's group, such as `txn`, or to its address if it begins with `/`
    */

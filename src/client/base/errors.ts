@@ -1,13 +1,13 @@
 /** The error of all calls of the client. */
 
-/** Codes that the client adds to those of the HTTP API. */
-export type ClientCode =
-  /** No response: there is no server, or the connection broke. */
-  | "unreachable"
-  /** The response is not from durable-raft, so the address may be wrong. */
-  | "unexpected_response"
-  /** The caller's signal was aborted. If its reason is a timeout, the code is `timeout`. */
-  | "aborted";
+/**
+ * The codes that the client adds to those of the store.
+ *
+ * - `unreachable`: there was no response, because no server runs at the address or the connection broke.
+ * - `unexpected_response`: something other than the store responded, such as a sign-in page. Check the URL.
+ * - `aborted`: your `signal` was aborted. If its reason is a timeout, the code is `timeout` instead.
+ */
+export type ClientCode = "unreachable" | "unexpected_response" | "aborted";
 
 export interface ErrorDetails {
   readonly ambiguous?: boolean;
@@ -15,17 +15,22 @@ export interface ErrorDetails {
   readonly cause?: unknown;
 }
 
-/** Has the properties of the errors that the binding `Raft` throws. */
+/**
+ * The error of every call. Its `message` begins with its `code`. A method names only the codes that are specific to it.
+ * Any call can also fail because of its arguments, its token or group, an outage or a full store: see
+ * docs/reference/errors.md.
+ */
 export class RaftError extends Error {
+  /** Always `"RaftError"`. */
   override readonly name = "RaftError";
-  /** A code of the HTTP API, such as `precondition_failed`, or a `ClientCode`. */
+  /** A code of the store, such as `precondition_failed`, or a {@link ClientCode}. A {@link Collection} has two more. */
   readonly code: string;
-  /** True if the request may have taken effect, or still may. */
+  /** True if a write may have taken effect, or still may. See docs/build/retries.md. */
   readonly ambiguous: boolean;
   /** Details for this code, such as `compact_revision`. */
   readonly facts: Readonly<Record<string, unknown>>;
 
-  /** The message is the code, a colon and a sentence. */
+  /** The message is the code, a colon and a sentence. @hidden */
   constructor(code: string, sentence: string, { ambiguous = false, facts = {}, cause }: ErrorDetails = {}) {
     super(`${code}: ${sentence}`, cause === undefined ? undefined : { cause });
     this.code = code;

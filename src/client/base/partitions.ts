@@ -4,7 +4,7 @@ import { checkCounts, invalid } from "./arguments.ts";
 import { bytesOf, utf8 } from "./bytes.ts";
 import type { Bytes } from "./types.ts";
 
-/** A number counts as its decimal text. */
+/** The name of a tenant: text, bytes or a whole number. A number counts as its decimal text. */
 export type Tenant = Bytes | number | bigint;
 
 /** About as many groups as one cron trigger can back up. */

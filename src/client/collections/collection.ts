@@ -71,16 +71,20 @@ interface Store {
 }
 
 /**
- * Keys are given and returned without the prefix. A value that does not fit the schema throws `invalid_value` before it is
- * written, or `invalid_stored_value` when it is read. The error's `facts` have the `key` and the `field`.
+ * The keys below a prefix as typed values. You pass and get keys without the prefix.
+ *
+ * A write throws `invalid_value` if its value does not fit the schema, and a read throws `invalid_stored_value` if the
+ * stored one does not. The `facts` of both errors have the whole `key`, the first invalid `field` and all `issues`.
  */
 export class Collection<Output, Input = Output, Key extends string | number = string> {
+  /** The prefix with which the collection's keys are stored. */
   readonly prefix: string;
   private readonly keys: CollectionKeys;
   private readonly client: Store;
   private readonly updateEntry: EntryUpdate;
   private readonly schema: StandardSchema;
 
+  /** @hidden */
   constructor(
     client: Store,
     updateEntry: EntryUpdate,
@@ -101,12 +105,12 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     Object.seal(this);
   }
 
-  /** Null if the key does not exist. */
+  /** Returns a key's value, or null if the key does not exist. */
   async get(key: own.CollectionKeyInput<Key>, options?: types.GetOptions & CallOptions): Promise<Output | null> {
     return await this.read(await this.client.get(this.keys.stored(key), options));
   }
 
-  /** Replaces the value. It takes the schema's input. */
+  /** Replaces a key's value and its TTL. It takes the schema's input. */
   async put(
     key: own.CollectionKeyInput<Key>,
     value: Input,
@@ -116,7 +120,15 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return await this.client.putJson(this.keys.stored(key), await this.schemaOf(key).encode(value), given);
   }
 
-  /** Like the client's `update`. A field that the function leaves untouched keeps its stored JSON. */
+  /**
+   * Like the client's `update`. Fields that `modify` does not change keep their stored JSON, including those that the
+   * schema hides.
+   *
+   * If `modify` returns a copy of a nested object, such as `{ ...item }`, the update looks for the original by its `id`
+   * or its unchanged fields, and logs a warning once if it has to guess. To notice such copies, it may pass objects
+   * whose fields are getters. `console.log` shows these as `[Getter/Setter]`, so log the result of `get` or `update`
+   * instead.
+   */
   update<Result extends Updated<Output | Input>>(
     key: own.CollectionKeyInput<Key>,
     modify: own.CollectionModify<Output, Result>,
@@ -125,7 +137,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return this.updateWith(this.updateEntry, key, modify, options);
   }
 
-  /** `deleted` is 0 if the key did not exist. */
+  /** Deletes a key. A missing key is not an error: `deleted` is then 0. */
   async delete(
     key: own.CollectionKeyInput<Key>,
     options?: types.DeleteOptions & CallOptions,
@@ -133,7 +145,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return await this.client.delete(this.keys.stored(key), options);
   }
 
-  /** The milliseconds that the key has left: `Infinity` without a TTL, and null if the key does not exist. */
+  /** Returns the milliseconds until a key expires, `Infinity` if it has no TTL, or null if it does not exist. */
   async getTtl(key: own.CollectionKeyInput<Key>, options?: CallOptions): Promise<number | null> {
     return await this.client.getTtl(this.keys.stored(key), options);
   }
@@ -147,7 +159,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return await this.client.setTtl(this.keys.stored(key), ttlMs, options);
   }
 
-  /** `await` returns a page. `for await` yields the entries of all pages up to `maxEntries`, at the revision of the first. */
+  /** Like the client's `list`: `await` returns one page, and `for await` yields the entries of all pages. */
   list(options: own.CollectionListOptions<Key> = {}): own.CollectionListing<Output, Key> {
     const given = fieldsOf(options);
     return listing(
@@ -172,11 +184,14 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     );
   }
 
-  /** Reports the changes of the collection, of a part of it, or of one `key`. */
+  /**
+   * Like the client's `watch`, but each change is a {@link CollectionChange}. Without `key` or `prefix`, it watches the
+   * whole collection.
+   */
   watch(
     options?: own.CollectionWatchOptions<Key> & { readonly initial?: false },
   ): Watching<own.CollectionMessage<Output, types.WatchMessage, Key>>;
-  /** Reports the current values, and then their changes. */
+  /** With `initial: true`, reports the current values, and then their changes. */
   watch(
     options: own.CollectionWatchOptions<Key> & { readonly initial: true },
   ): Watching<own.CollectionMessage<Output, InitialMessage, Key>>;
@@ -184,7 +199,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return opening(this.openWatch(options));
   }
 
-  /** The collection within a transaction, in the group or partition of that transaction. */
+  /** Returns the collection within a transaction, in the group or partition of that transaction. */
   in(tx: Transaction): own.TransactionCollection<Output, Input, Key> {
     if (!(tx instanceof TransactionRun)) throw invalid("`in` takes the argument of a transaction's function.");
     const updateEntry: EntryUpdate = async (key, modify, options) => {

@@ -11,21 +11,28 @@ import { RaftWatch } from "../watches/watch.ts";
 import { transact } from "../keys/writing.ts";
 
 export interface KeepOptions {
-  /** How long the lease lives if this client fails. At least 1,000, default 60,000. */
+  /** The TTL of the lease, and so how long others wait if this caller crashes. At least 1,000, by default 60,000. */
   readonly ttlMs?: number;
   /** Ends the wait, and aborts the signal of the work. */
   readonly signal?: AbortSignal;
 }
 
+/** What the `work` of `withLease` receives. */
 export interface KeptLease {
+  /** The id of the lease. Keys that you put with it are deleted when it ends. */
   readonly lease: string;
-  /** Aborted before the lease can end. */
+  /** Aborted when the lease is lost, before the store can end it. */
   readonly signal: AbortSignal;
 }
 
+/** What `work` receives while it holds a lock, a permit or a leadership. */
 export interface KeptPlace extends KeptLease {
   /** The fencing token. Each later holder has a greater one. */
   readonly token: number;
+  /**
+   * The key that exists while this caller holds the lock or permit. For `once`, it is the key that will hold the
+   * result.
+   */
   readonly key: string;
 }
 

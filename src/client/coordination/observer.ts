@@ -10,17 +10,23 @@ import { firstTimeout, openEvents, resume } from "../transport/resume.ts";
 import type { Holder } from "../base/types.ts";
 import { messagesOf } from "../watches/watch.ts";
 
-/** The leader at a revision of the store, null if there was none. */
+/** The state of an election. */
 export interface Leadership {
+  /** The leader, or null if there was none. */
   readonly leader: Holder | null;
+  /** The store's revision at that time. */
   readonly revision: number;
 }
 
-/** Declare it with `using`, or call `close`, or leave the loop over it. */
+/**
+ * Reports the leaders of an election. It closes when you leave its loop, call `close`, or leave the scope in which you
+ * declared it with `using`.
+ */
 export class RaftObserver implements AsyncIterable<Leadership> {
   private readonly end: Limit;
   private readonly changes: AsyncGenerator<Leadership, void>;
 
+  /** @hidden */
   constructor(server: Server, name: string, options: CallOptions) {
     const given = checked(options, callOptions);
     const [end, timeoutMs] = [new Limit(given.signal), timeoutOf(given, server.timeoutMs)];
@@ -59,6 +65,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
     return (await this.changes.next()).value ?? null;
   }
 
+  /** Ends the observer. */
   close(): void {
     this.end.abort();
   }

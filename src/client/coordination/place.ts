@@ -16,7 +16,7 @@ import { maxPollMs, type Standing, type Contender } from "./waiting.ts";
 export interface PlaceOptions extends KeepOptions {
   /** How long to wait. Default: without limit. */
   readonly waitMs?: number;
-  /** A value that other clients can read. */
+  /** Text or bytes that others can read with `lockHolder` or `leader`. */
   readonly value?: Bytes;
 }
 

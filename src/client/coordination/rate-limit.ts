@@ -8,17 +8,24 @@ import { fittedName } from "../base/limit-name.ts";
 import type { WriteOptions } from "../base/types.ts";
 
 export interface LimitOptions extends WriteOptions, CallOptions {
-  /** The cost that one window admits, rounded down. 0 refuses all calls, and `Infinity` admits them without counting. */
+  /**
+   * The total cost that one window admits, rounded down. 0 denies every call. `Infinity` admits every call, without a
+   * request or a count.
+   */
   readonly max: number;
-  /** Up to 366 days. Limits with one name and different windows count separately. */
+  /** The length of the window, up to 366 days. Limits with one name and different windows count separately. */
   readonly windowMs: number;
-  /** Default 1, rounded up. A cost above `max` is refused. With 0 the call only reports whether anything remains. */
+  /**
+   * What this call counts, rounded up. Default 1. A cost above `max` is always denied. With 0, the call only reads the
+   * present count.
+   */
   readonly cost?: number | undefined;
   /** Limits every period of `windowMs`. Default: a fixed window, which opens with its first call. */
   readonly sliding?: boolean | undefined;
 }
 
 export interface LimitResult {
+  /** Whether the call was admitted. */
   readonly allowed: boolean;
   /** The cost that the window still admits. */
   readonly remaining: number;

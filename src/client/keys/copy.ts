@@ -11,31 +11,38 @@ import type { Bytes, WriteOptions } from "../base/types.ts";
 /** One key, or all keys with a prefix. */
 export type CopySource = Bytes | { readonly prefix: Bytes };
 
+/** The options of `move` and `copy`. `timeoutMs` limits each request. */
 export interface MoveOptions extends WriteOptions, CallOptions {
   /**
-   * The action if a new name already exists. By default the call throws `precondition_failed`, with the name in
+   * What to do if a new name is taken. The default, `"refuse"`, throws `precondition_failed` with the name in
    * `facts.key`.
    */
   readonly existing?: "refuse" | "skip" | "replace" | undefined;
-  /** Called after each page, with the sums so far. `timeoutMs` limits each page. */
+  /** Called after each request, with the sums so far. */
   readonly onProgress?: (done: CopyResult) => void;
 }
 
 export interface CopyOptions extends MoveOptions {
-  /** The revision at which the keys are read. Default: the latest for each page. */
+  /**
+   * Reads the source as it was at this revision. To bring back deleted keys, copy them to their own names. Default: the
+   * latest at each request.
+   */
   readonly revision?: number | undefined;
 }
 
 export interface CopyResult {
-  /** The keys that were written. */
+  /** The number of keys that were written. */
   readonly keys: number;
-  /** The keys whose new names were taken. */
+  /** The number of keys whose new names were taken. */
   readonly skipped: number;
-  /** The keys that were omitted, because the store no longer has their past lifetimes. */
+  /**
+   * The number of keys that were left out because their leases have ended, and the store does not know what TTL they
+   * had.
+   */
   readonly expired: number;
-  /** The revision of the store after the last page. */
+  /** The store's revision after the last request. */
   readonly revision: number;
-  /** Says why the prefix's results of `once`, limits or receipts were not copied. */
+  /** Present if the prefix's results of `once`, rate limits or receipts were not copied, with the reason. */
   readonly warning?: string;
 }
 

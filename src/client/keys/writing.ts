@@ -40,7 +40,7 @@ import type {
   WriteOptions,
 } from "../base/types.ts";
 
-/** The result of one operation of a batch, or its error. */
+/** The result of one operation of a batch, or its error. Tell them apart with `instanceof RaftError`. */
 export type BatchResult = (OperationResult<ClientEntry> & { readonly revision: number }) | RaftError;
 
 /** `then` and `else` are the names of the HTTP API. */

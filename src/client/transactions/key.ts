@@ -17,23 +17,30 @@ export function key(name: Bytes): Key {
   return new Key(name);
 }
 
+/**
+ * Builds the conditions and operations of a `txn` for one key. To complete a condition on one of its properties, call
+ * `is`, `isNot`, `isAbove` or `isBelow`, as in `key("a").version.is(3)`.
+ */
 export class Key {
   private readonly name: Bytes;
 
+  /** @hidden */
   constructor(name: Bytes) {
     checkArguments({ key: name });
     this.name = name;
   }
 
+  /** Returns the condition that the key exists. */
   isPresent(): Compare {
     return { key: this.name, exists: true };
   }
 
+  /** Returns the condition that the key does not exist. */
   isAbsent(): Compare {
     return { key: this.name, exists: false };
   }
 
-  /** A missing key has no value, so no condition on it holds. */
+  /** The key's value, which is compared as bytes. If the key does not exist, no condition on its value holds. */
   get value(): Comparable<Bytes> {
     return new Comparable(this.name, "value");
   }
@@ -53,19 +60,22 @@ export class Key {
     return new Comparable(this.name, "modRevision");
   }
 
+  /** Returns an operation that stores a value. An `idempotencyKey` belongs in the options of `commit` instead. */
   put(value: Bytes, options: Omit<PutOperation["put"], "key" | "value"> = {}): PutOperation {
     return { put: { ...checked(options), key: this.name, value } };
   }
 
+  /** Returns an operation that reads the key. */
   get(options: RangeOptions = {}): GetOperation {
     return { get: { ...checked(options), key: this.name } };
   }
 
+  /** Returns an operation that deletes the key. With `previous`, its result has the deleted entry. */
   delete(options: { readonly previous?: boolean } = {}): DeleteOperation {
     return { delete: { ...checked(options), key: this.name } };
   }
 
-  /** Adds `by` to a number. A missing key counts as 0. */
+  /** Returns an operation that adds `by`, by default 1, to a number. A missing key counts as 0. */
   increment(by: number | bigint = 1, limits: IncrementLimits = {}): IncrementOperation {
     return { increment: { ...checked(limits), key: this.name, by } };
   }
@@ -81,18 +91,22 @@ export class Comparable<Operand extends Bytes | number> {
     this.property = { key: name, target };
   }
 
+  /** Returns the condition that the property equals `to`. */
   is(to: Operand): Compare {
     return { ...this.property, op: "=", to };
   }
 
+  /** Returns the condition that the property differs from `to`. */
   isNot(to: Operand): Compare {
     return { ...this.property, op: "!=", to };
   }
 
+  /** Returns the condition that the property is less than `to`. */
   isBelow(to: Operand): Compare {
     return { ...this.property, op: "<", to };
   }
 
+  /** Returns the condition that the property is greater than `to`. */
   isAbove(to: Operand): Compare {
     return { ...this.property, op: ">", to };
   }

@@ -14,7 +14,9 @@ import type { Compare, Operation, Txn } from "../base/types.ts";
 export interface TransactionOptions extends ReceiptOptions {
   /** Ends the call. If the commit was already sent, the error is `ambiguous`. */
   readonly signal?: AbortSignal | undefined;
-  /** How long the call may take, with all its retries, or `Infinity`. Default 60,000. */
+  /**
+   * How long the call may take, with all its runs, or `Infinity`. Default 60,000, whatever the client's `timeoutMs`.
+   */
   readonly timeoutMs?: number | undefined;
 }
 

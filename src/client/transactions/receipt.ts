@@ -12,7 +12,14 @@ import { companionOf, idOf, type KeyId } from "../base/key-id.ts";
 import type { ClientEntry, Compare, Operation } from "../base/types.ts";
 
 export interface ReceiptOptions {
-  /** The call takes effect once. All calls with this key return the first result, as parsed JSON. */
+  /**
+   * Names the call with 1 to 256 characters, so that it takes effect once. Repetitions return the first result, as
+   * parsed JSON. A result of 1 MiB or more throws `too_large`.
+   *
+   * If your token is limited to prefixes, begin the idempotency key with one of them, so that a repetition with another
+   * token finds the result. If the store can't tell whether such a call repeats the first one, the call writes nothing
+   * and throws `idempotency_key_reused`.
+   */
   readonly idempotencyKey?: string | undefined;
   /** How long the result is kept for repetitions, or `Infinity`. Default: a day. */
   readonly idempotencyTtlMs?: number | undefined;

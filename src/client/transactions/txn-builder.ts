@@ -13,6 +13,7 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
   private readonly run: Run;
   private readonly txn = { if: [] as Compare[], success: [] as Operation[], failure: [] as Operation[] };
 
+  /** @hidden */
   constructor(run: Run) {
     this.run = run;
   }
@@ -39,7 +40,10 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
     return this as never;
   }
 
-  /** Runs all operations at one revision, and returns their results in order. */
+  /**
+   * Sends the transaction, which runs at one revision, and returns the results in order. If you await the builder
+   * without `commit`, you get `invalid_body`.
+   */
   async commit(
     options: WriteOptions & CallOptions = {},
   ): Promise<TypedTxnResult<{ readonly success: Success; readonly failure: Failure }>> {

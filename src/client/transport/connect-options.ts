@@ -5,32 +5,55 @@ import { fetchDefault, isBinding } from "./default-store.ts";
 import type { CacheMode, Fetch } from "./http.ts";
 
 export interface ConnectOptions {
-  /** Outside Workers, the default is `http://localhost:8787`, where `npm start` serves. Over a service binding any address will do. */
+  /**
+   * The store's address, if you don't pass it as the first argument. Outside Workers, the default is
+   * `http://localhost:8787`.
+   */
   readonly url?: string | URL;
-  /** The deployment's `API_TOKEN`, or another token that it accepts. */
+  /** The deployment's `API_TOKEN`, or another token that it accepts. A binding ignores it, with a warning. */
   readonly token?: string | undefined;
-  /** Default `default`. */
+  /** The group to use. Default: the group in the binding's props, or else `default`. */
   readonly group?: string | undefined;
-  /** For `partition`: the number that was given to `raftctl group put NAME --partitions`. `group` is that name. */
+  /**
+   * The number that was given to `raftctl group put NAME --partitions`, where `group` is that name. `partition` and
+   * `allPartitions` require it.
+   */
   readonly partitions?: number | undefined;
-  /** A service binding of a Worker, or a function like `fetch`. */
+  /**
+   * Replaces `fetch` for a URL. It is a function, or an object with `fetch`, such as a service binding to the HTTP API.
+   * With a service binding, any `url` will do.
+   */
   readonly fetch?: Fetch | { fetch(input: string, init: RequestInit): Promise<Response> } | undefined;
-  /** How long a call may take, with all its attempts, or `Infinity`. Default: the binding's prop, or 10,000. */
+  /**
+   * How long a call may take, including its retries, or `Infinity`. Default: the binding's prop `timeoutMs`, or else
+   * 10,000. `transaction` and `update` ignore it.
+   */
   readonly timeoutMs?: number;
   /** The maximum number of attempts of a call. Default: as many as the time allows. */
   readonly attempts?: number;
   /** The `bookmark` of another client. Stale reads then return a state at least as recent as that client has seen. */
   readonly bookmark?: string | undefined;
-  /** The id of a session from `openSession`, for writes with an `idempotencyKey` that are repeated after days. */
+  /** An id from `openSession`, for writes with an `idempotencyKey` that may be retried after more than a day. */
   readonly session?: string | undefined;
   /**
-   * Pipelines commands over one WebSocket, for a client that writes continuously. `close` closes it. Without WebSockets
-   * that take headers, as in Node 20 and in browsers with a token, the client falls back to requests.
+   * Sends commands over one WebSocket, for a client that writes continuously. Default false. Commands then take effect
+   * in the order of your calls, without waiting for each other's results. These calls differ:
+   *
+   * - `revert`, `copy`, `move` and writes with an `idempotencyKey` are separate requests, but stay in order.
+   * - `list`, `history`, stale reads, leases and locks do not wait for earlier commands, so they may not see those
+   *   writes.
+   * - A `put` of a stream or `Blob` is sent once its bytes have been read, so later calls can overtake it.
+   * - Each operation of a `batch` is its own command. So a batch can have more than 1,000, and a malformed one does not
+   *   stop the others.
+   *
+   * If the token expires or is revoked, calls throw `unauthorized`, which is `ambiguous` for writes that were already
+   * sent. Where WebSockets take no headers, as in Node 20 and in browsers with a token, the client falls back to
+   * requests.
    */
   readonly stream?: boolean;
   /**
-   * The `cache` of `fetch` for reads. Default `no-store`. With `force-cache` Next.js can prerender a page, and reads are no
-   * longer linearizable.
+   * The cache mode that reads pass to `fetch`. Default `no-store`. With `force-cache`, Next.js can prerender a page,
+   * but reads are not linearizable.
    */
   readonly cache?: CacheMode | undefined;
 }

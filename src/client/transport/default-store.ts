@@ -7,8 +7,9 @@ import { isDevelopment, isWorkerd, workersModule } from "../base/runtime.ts";
 
 /** A service binding to the entrypoint `Raft`, such as `env.RAFT` or `ctx.exports.Raft`. */
 export interface RaftBinding {
+  /** @hidden */
   fetch(input: string, init: never): Promise<Response>;
-  /** Every service binding has this method, which distinguishes it from options with a `fetch`. */
+  /** Every service binding has this method, which distinguishes it from options with a `fetch`. @hidden */
   connect(...parameters: never[]): unknown;
 }
 

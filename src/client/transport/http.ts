@@ -15,16 +15,24 @@ import { isObject, type JsonObject, parseJson } from "../base/json.ts";
 import { backoffMs, Limit, pause, timeoutOf } from "../base/limit.ts";
 import { fetchWithSameMethod } from "./redirect.ts";
 
-/** Options of every call. */
+/**
+ * The options of every call.
+ *
+ * Most methods ignore an option that they don't have, and log a warning. They throw `invalid_parameter` if ignoring it
+ * could do harm: for `revision`, and in a write for `ifRevision`, `ifMatch`, `if`, `existing` and `dryRun`. Some
+ * methods, such as `put`, `transaction`, `update` and `copy`, accept no unknown option at all.
+ */
 export interface CallOptions {
-  /** Ends the call. A write may still take effect: the error is then `ambiguous`. */
+  /** Ends the call. A write that was already sent may still take effect, so its error is `ambiguous`. */
   readonly signal?: AbortSignal | undefined;
-  /** How long the call may take, with all its attempts, or `Infinity`. Default: that of the client. */
+  /** How long the call may take, including its retries, or `Infinity`. Default: the client's. */
   readonly timeoutMs?: number | undefined;
 }
 
+/** A function that the client calls in place of the global `fetch`. */
 export type Fetch = (input: string, init: RequestInit) => Promise<Response>;
 
+/** The values of the option `cache`, which mean the same as for `fetch`. */
 export type CacheMode = "no-store" | "default" | "force-cache";
 
 export interface Server {

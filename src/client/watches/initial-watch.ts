@@ -13,6 +13,7 @@ import { resume } from "../transport/resume.ts";
 import type { Change, ClientEntry, ListResult, WatchOptions } from "../base/types.ts";
 import { messagesOf, RaftWatch, watchOptions } from "./watch.ts";
 
+/** The options of a watch that begins with the current entries. It has those of {@link WatchOptions}, except `from`. */
 export interface InitialWatchOptions extends Omit<WatchOptions, "from" | "after">, CallOptions {
   /** Reports the current entries as puts before the changes. */
   readonly initial: true;
@@ -23,11 +24,17 @@ export interface InitialWatchOptions extends Omit<WatchOptions, "from" | "after"
   readonly after?: string | undefined;
 }
 
+/**
+ * A message of a watch with `initial`.
+ *
+ * - `reset`: drop your copy, because all entries follow as puts.
+ * - `changes`: keys have changed, or belong to the current entries.
+ * - `current`: all entries have been sent.
+ * - `progress`: nothing has changed up to `revision`.
+ */
 export type InitialMessage<Changed = Change<ClientEntry>> =
-  /** All entries follow as puts, so the reader drops those that it has. */
   | { readonly type: "reset" }
   | { readonly type: "changes"; readonly changes: readonly Changed[] }
-  /** The end of the entries. */
   | { readonly type: "current"; readonly revision: number; readonly id: string }
   | { readonly type: "progress"; readonly revision: number; readonly id: string };
 
@@ -46,7 +53,10 @@ export function isInitial(options: unknown): options is InitialWatchOptions {
   return Boolean((Object(options) as Partial<InitialWatchOptions>).initial);
 }
 
-/** Declare it with `using`, or call `close`, or leave the loop over it. */
+/**
+ * A watch that has started. It closes when you leave its loop, call `close`, or leave the scope in which you declared
+ * it with `using`.
+ */
 export class InitialWatch implements AsyncIterable<InitialMessage> {
   /** The store's revision when the watch last started. */
   revision = 0;
@@ -61,6 +71,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
   /** The last entry that the reader has. Empty before the first, and undefined after the last. */
   private lastKey: KeyId | undefined;
 
+  /** @hidden */
   constructor(api: Api, given: InitialWatchOptions) {
     const { initial: _, after = "", ...options } = snapshot(checked(given, watchOptions));
     this.api = api;
@@ -77,7 +88,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     this.messages = resume(() => this.open(), this.end, timeoutOf(options, api.server.timeoutMs) + 100);
   }
 
-  /** Waits until the watch has started. */
+  /** Waits until the watch has started. @hidden */
   async start(): Promise<this> {
     if ((await this.messages.next()).done === true) {
       throw new RaftError("aborted", "The watch was closed before it started.");
@@ -94,6 +105,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     }
   }
 
+  /** Ends the watch. */
   close(): void {
     this.end.abort();
   }

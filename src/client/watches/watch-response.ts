@@ -14,6 +14,7 @@ import type { Change, ClientEntry } from "../base/types.ts";
 
 type Message<Value> = InitialMessage<Change<ClientEntry> | CollectionChange<Value>>;
 
+/** @inline */
 type BrowserRequest = Pick<Request, "method" | "headers" | "signal">;
 
 /** The options of a watch, except those of its start, which is always the current entries. */
@@ -41,10 +42,17 @@ const headers = {
 };
 
 /**
- * Responds to an `EventSource` with the current entries and their changes, as the events `reset`, `put`, `delete` and
- * `current`. The data of a change is `{key, value}`. Each connection begins with `reset`.
+ * Responds to a browser's `EventSource` with the current entries and their changes, as these events:
  *
- * Throws a `RaftError` if the store refuses the watch. An outage or a later error ends the response with the event `failure`.
+ * - `reset` begins each connection. Drop all keys, because the current entries follow.
+ * - `put` has `{key, value}`. The value is parsed JSON after `putJson`, and otherwise text. Bytes that are not UTF-8
+ *   come in base64, with `encoding: "base64"`.
+ * - `delete` has `{key}`. The key was deleted, or has expired.
+ * - `current` follows the last of the current entries.
+ * - `failure` has `{code}`, and ends the response if the store is unavailable or the watch fails. The error is in your
+ *   log, and the browser reconnects in five seconds.
+ *
+ * @throws a `RaftError` if the store refuses to start the watch, for example with `forbidden`.
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- As for `JSON.parse`: without a schema, the caller knows what it has stored.
 export function watchResponse<Value = any>(

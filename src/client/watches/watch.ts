@@ -22,7 +22,10 @@ const spanOptions = ["key", "prefix", "start", "end", "all"];
 const startOptions = ["initial", "from", "after"];
 export const watchOptions = [...spanOptions, ...startOptions, "previous", "events", "progressMs", ...readOptions];
 
-/** Declare it with `using`, or call `close`, or leave the loop over it. */
+/**
+ * A watch that has started. It closes when you leave its loop, call `close`, or leave the scope in which you declared
+ * it with `using`.
+ */
 export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   /** The store's revision at the start of the watch. Later changes are reported. */
   revision = 0;
@@ -35,6 +38,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   /** The position after the last message, as the id of its last change. Undefined before the first. */
   private id: string | undefined;
 
+  /** @hidden */
   constructor(server: Server, given: WatchOptions & CallOptions, { usesSocket = true } = {}) {
     const { after, signal, timeoutMs, ...options } = checked(given, watchOptions);
     this.timeoutMs = timeoutMs ?? server.timeoutMs;
@@ -46,7 +50,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     this.messages = resume(() => this.open(), this.end, this.timeoutMs);
   }
 
-  /** Waits until the watch has started. */
+  /** Waits until the watch has started. @hidden */
   async start(): Promise<this> {
     const { value } = await this.messages.next();
     if (value === undefined) throw new RaftError("aborted", "The watch was closed before it started.");
@@ -74,6 +78,7 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     }
   }
 
+  /** Ends the watch. */
   close(): void {
     this.end.abort();
   }

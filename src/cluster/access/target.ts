@@ -22,35 +22,47 @@ import { Deadline } from "../../support/time.ts";
 import type { KeepAlive } from "../routing/transport/node-call.ts";
 import type { SentWrites } from "../client/sent-writes.ts";
 
+/** The group that a call of {@link ClusterClient} reaches, and how long the call may take. */
 export interface Target {
+  /** The Worker's environment, with the binding `RAFT_NODE`. */
   readonly env: Env;
+  /** The name of the group. */
   readonly group: string;
+  /** The nodes with which the group is created, usually from {@link readMembers}. */
   readonly members: readonly MemberSpecification[];
   /** How long the client waits for the cluster. */
   readonly timeoutMs: number;
   /** The longest attempt of a call that may be repeated. Missing: a minute. */
   readonly maxPatienceMs?: number;
-  /** Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more. */
+  /**
+   * Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more.
+   * @hidden
+   */
   readonly hasFewCalls?: boolean;
-  /** Without it, each call to the leader travels alone. */
+  /**
+   * Keeps the Worker's request alive while other calls depend on it. Without it, each call to the leader travels alone.
+   */
   readonly keepAlive?: KeepAlive | undefined;
-  /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */
+  /**
+   * Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since.
+   * @hidden
+   */
   readonly checkAgain?: (() => Promise<void>) | undefined;
-  /** The caller's rights. Missing: all. */
+  /** The caller's rights. Missing: all. @hidden */
   readonly access?: Access | undefined;
-  /** Throws if the caller on whose behalf the system group is used has lost the right to that. */
+  /** Throws if the caller on whose behalf the system group is used has lost the right to that. @hidden */
   readonly authorize?: (() => Promise<void>) | undefined;
-  /** Missing: the caller may send any number of requests. */
+  /** Missing: the caller may send any number of requests. @hidden */
   readonly rate?: RequestRate | undefined;
-  /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
+  /** The writes of the client's request so far. Missing: an error speaks of its own call only. @hidden */
   readonly writes?: SentWrites | undefined;
-  /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. */
+  /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. @hidden */
   readonly memory?: AnswerHolder | undefined;
-  /** Whether the directory must have the group. Missing: the first call creates it. */
+  /** Whether the directory must have the group. Missing: the first call creates it. @hidden */
   readonly mustExist?: boolean;
-  /** Why the directory has just failed. A backup then does not wait for it again. */
+  /** Why the directory has just failed. A backup then does not wait for it again. @hidden */
   readonly directoryError?: ApiError | undefined;
-  /** Whether the monitor may have a report on the group, which a failed request outdates. */
+  /** Whether the monitor may have a report on the group, which a failed request outdates. @hidden */
   readonly isMonitored?: boolean;
 }
 

@@ -144,17 +144,25 @@ export function spell(sentence: Sentence, terms: Terms = { idempotencyKey: "Idem
   return typeof sentence === "string" ? sentence : sentence(terms);
 }
 
-/** A failure that is returned to the client. Its message is public. */
+/** The error of a call of {@link ClusterClient}. Its message is safe to show to a client. */
 export class ApiError extends Error {
+  /** Always `"ApiError"`. */
   override readonly name = "ApiError";
+  /** One of the codes in docs/reference/errors.md. */
   readonly code: ErrorCode;
+  /** True if a command may have taken effect, or still may. */
   readonly ambiguous: boolean;
+  /** @hidden */
   readonly isConclusive: boolean;
+  /** Headers for the HTTP response that reports the error. */
   readonly headers: Readonly<Record<string, string>>;
+  /** The position in the log of the node that responded, if one did. */
   readonly position: Position | undefined;
+  /** Details that depend on the code. */
   readonly facts: Readonly<Record<string, unknown>>;
   readonly #sentence: Sentence;
 
+  /** @hidden */
   constructor(code: ErrorCode, message: Sentence, details: ErrorDetails = {}) {
     super(spell(message));
     this.#sentence = message;
@@ -166,6 +174,7 @@ export class ApiError extends Error {
     this.facts = details.facts ?? {};
   }
 
+  /** @hidden */
   messageIn(terms: Terms): string {
     return spell(this.#sentence, terms);
   }

@@ -1,6 +1,6 @@
 /** The place of a response in the history of its group. */
 
-/** The state of a node when it responded. The headers of the internal calls have the same names. */
+/** The state of a node when it responded. The headers of the internal calls have the same names. @inline */
 export interface Position {
   /** The id of the node that responded. Empty if none did. */
   readonly node: string;

@@ -13,7 +13,7 @@ import { type LeaderCall, leaderError } from "../routing/retry-loop.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
 import { askLeader } from "./ask-leader.ts";
 
-/** The result or the error of one command. */
+/** The result or the error of one command. @inline */
 export type CommandAnswer = NodeAnswer | ApiError;
 
 /** The result or the error of each command of a batch, in the order of the commands. */

@@ -49,7 +49,7 @@ export type { NodeAnswer } from "../routing/transport/node-call.ts";
 export type { BatchAnswer } from "./batch-rounds.ts";
 export type { MessageStream, SubscribeOptions, SubscribeRequest } from "../streams/subscription.ts";
 
-/** Paths of the leader for changes of its group. */
+/** Paths of the leader for changes of its group. @inline */
 export type AdministrationPath = typeof internalPath.members | typeof internalPath.transfer;
 
 const encoder = new TextEncoder();
@@ -65,20 +65,28 @@ function endOf({ expiresAtMs }: Access, maxMs: number): number {
   return Math.min(Date.now() + maxMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
 }
 
-/** Each method that reaches a group refuses what the target's access does not allow. */
+// Each method that reaches a group refuses what the target's access does not allow.
+/**
+ * Calls the nodes of a group from a Worker. It finds the leader and follows it, so create one for each isolate. A call
+ * that fails throws an {@link ApiError}.
+ */
 export class ClusterClient {
   private readonly nodes = new NodeClient(askMonitor);
   private readonly recent = new RecentReads(this.nodes);
+  /** @hidden */
   readonly groups = new KnownGroups();
   private hasSearchedEarly = false;
 
-  /** The position of the group in the last response to this isolate, without the node that returned it. */
+  /** The position of the group in the last response to this isolate, without the node that returned it. @hidden */
   lastPosition(group: string): Position | undefined {
     const position = this.nodes.lastPosition(group);
     return position && { ...position, node: "" };
   }
 
-  /** Takes the place of this isolate's callers from the `cf` of a request. They are all near its data center. */
+  /**
+   * Takes the place of this isolate's callers from the `cf` of a request. They are all near its data center.
+   * @hidden
+   */
   locate(request: Request): void {
     this.nodes.location ??= readLocation(request.cf);
   }
@@ -86,6 +94,7 @@ export class ClusterClient {
   /**
    * Starts the search for the default group's leader while a caller's token is read. The caller is not authorized yet, so only
    * statuses are sent, once in an isolate, and they create no node. No other group is searched, because 0.3.0 would create it.
+   * @hidden
    */
   searchEarly(env: Target["env"], keepAlive: Target["keepAlive"]): void {
     if (this.hasSearchedEarly || this.nodes.lastPosition(defaultGroup) !== undefined) return;
@@ -105,7 +114,10 @@ export class ClusterClient {
     throw noAnswer(attempts, "Too few nodes responded to tell whether it exists.");
   }
 
-  /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
+  /**
+   * Returns the nodes of a group as it last reported them, without a call. For an unknown group, these are the target's
+   * `members`.
+   */
   members(target: Target): readonly MemberSpecification[] {
     return this.nodes.members(target);
   }
@@ -122,7 +134,10 @@ export class ClusterClient {
     );
   }
 
-  /** Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway. */
+  /**
+   * Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway.
+   * @hidden
+   */
   async mayBeRead(target: Target, method: string): Promise<boolean> {
     const { nodes } = this;
     if (nodes.readMethods === undefined && nodes.view(target).position === undefined) {
@@ -134,7 +149,7 @@ export class ClusterClient {
     return nodes.readMethods?.includes(method) ?? true;
   }
 
-  /** Sends a change of the group to its leader. */
+  /** Sends a change of the members, or a transfer of the leadership, to the group's leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encodeJson(request);
     return this.authorized(target, async (access) => {
@@ -148,7 +163,7 @@ export class ClusterClient {
     });
   }
 
-  /** Calls one node, even if it does not lead or is not a known member. */
+  /** Calls one node, even if it does not lead or is not a known member. @hidden */
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
     const body = encodeJson(request);
     const member = [...this.members(target), ...regionalRecords].find(({ id }) => id === node) ?? {
@@ -162,7 +177,13 @@ export class ClusterClient {
     });
   }
 
-  /** Replicates a command. Set `repeatable` if it has an idempotency key, and `name` to the key's `nameOfWrite`. */
+  /**
+   * Replicates a command of up to {@link maxCommandBytes}, and returns the result of the state machine's `apply`.
+   *
+   * @param repeatable whether applying the command twice does no harm. The client then also retries when the outcome is
+   * unknown
+   * @param name for the key-value store, the `nameOfWrite` of the command's idempotency key
+   */
   async propose(target: Target, command: Uint8Array, repeatable: boolean, name?: string): Promise<NodeAnswer> {
     const { answers } = await this.replicate(target, { commands: [command], travel: "alone", repeatable, name });
     const [answer = notUnderstood()] = answers;
@@ -188,18 +209,22 @@ export class ClusterClient {
   /**
    * The same for a sequence of the key-value store that may be repeated as a whole. All commands have idempotency keys. After
    * one that is refused before the log has decided it, the later ones are refused too: a repetition would put it behind them.
+   * @hidden
    */
   proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
     return this.replicate(target, { commands, travel: "lines", repeatable: true, name });
   }
 
-  /** The same order for repeatable commands of any state machine, without their results. Returns whether each has taken effect for certain. */
+  /**
+   * Replicates commands in the given order, without their results. They must be safe to apply twice. Returns for each
+   * whether it has certainly taken effect.
+   */
   async proposeInOrder(target: Target, commands: readonly Uint8Array[]): Promise<readonly boolean[]> {
     const { answers } = await this.replicate(target, { commands, travel: "messages", repeatable: true });
     return answers.map((answer) => !(answer instanceof ApiError));
   }
 
-  /** A linearizable read at the leader. */
+  /** Makes a linearizable read at the leader, and returns the result of the state machine's `query`. */
   query(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
     return this.read(target, query, () => askLeader(this.nodes, target, readCall(internalPath.query, query, bounds)));
   }
@@ -217,7 +242,7 @@ export class ClusterClient {
     );
   }
 
-  /** Reads at the given nodes, and returns the first result. */
+  /** Reads at the nodes that you choose, and returns the first result. The read can be stale. */
   queryNodes(target: Target, query: NodeQuery): Promise<NodeAnswer> {
     return this.read(target, query.query, () => askInTurn(this.nodes, target, query));
   }
@@ -266,6 +291,7 @@ export class ClusterClient {
    * if no leader opens it.
    *
    * @param name a new stream replaces an earlier one of this name. Empty for none
+   * @hidden
    */
   openCommands(target: Target, name: string): Promise<Response> {
     return this.authorizedAfresh(target, async (access) => {
@@ -277,7 +303,7 @@ export class ClusterClient {
     });
   }
 
-  /** Calls all nodes at the same time, and waits up to `limitMs` for each. */
+  /** Calls all nodes at the same time, and waits up to `limitMs` for each. @hidden */
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
     return this.authorized(target, async (access) => {
       // The metrics count the requests and the bytes of all callers.

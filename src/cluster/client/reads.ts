@@ -13,6 +13,7 @@ import { readCall, RetryLoop } from "../routing/retry-loop.ts";
 import type { CallResult, NodeAnswer, Unserved } from "../routing/transport/node-call.ts";
 import { askLeader } from "./ask-leader.ts";
 
+/** @inline */
 export interface NodeQuery {
   readonly query: Uint8Array;
   /** The nodes that may serve it. The nearest one is called first. By default the group's members, as they become known. */

@@ -19,6 +19,7 @@ import { Waiters } from "../routing/waiters.ts";
 import { type CachedRead, copyOf, ReadCache } from "./read-cache.ts";
 import { askNearest } from "./reads.ts";
 
+/** @inline */
 export interface RecentQuery {
   readonly query: Uint8Array;
   readonly maxStalenessMs: number;

@@ -29,7 +29,10 @@ const maxConfirmMs = 10_000;
 /** Discord's limit for a message. */
 const maxTextLength = 2000;
 
-/** Throws an `Error` without the URL if the post fails. The next call posts the changes again, as far as they last. */
+/**
+ * Posts changes of health to `RAFT_ALERT_WEBHOOK`. If the post fails, it throws an `Error` without the URL, and the
+ * next call posts the changes again, as far as they last.
+ */
 export async function announceHealth(env: Env): Promise<void> {
   const url = webhookOf(env);
   if (url === undefined) return;

@@ -43,12 +43,14 @@ export async function failingEntries(cluster: ClusterClient, target: Target): Pr
 }
 
 /**
- * Lets all nodes skip one entry, so that its command has no effect. All other entries are applied. A repeated call does no
- * harm. Throws an `ApiError`: `not_skippable` unless a node has failed at this entry and none is known to have applied it,
- * and `node_unreachable` without a majority of the voters, or with `onward` without all members.
+ * Lets all nodes skip one entry, so that its command has no effect. All other entries are applied. A repeated call does
+ * no harm.
  *
- * @param force do without the nodes that do not respond, as before a forced recovery
- * @param onward skip the commands after it, too, as far as the logs reach now. No node has applied any of them
+ * With `force`, it does without the nodes that do not respond, as before a forced recovery. With `onward`, it also
+ * skips the commands after the entry, as far as the logs reach now. No node has applied any of them.
+ *
+ * @throws `not_skippable` unless a node has failed at this entry and none is known to have applied it.
+ * @throws `node_unreachable` without a majority of the voters, or with `onward` without all members.
  */
 export async function skipEntry(
   cluster: ClusterClient,

@@ -29,9 +29,9 @@ export interface SubscribeOptions extends SubscribeRequest {
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
   readonly signal?: AbortSignal | undefined;
-  /** The stream releases it at its end. */
+  /** The stream releases it at its end. @hidden */
   readonly slot?: Slot | undefined;
-  /** Runs each opening after the first, for a request with many streams. They tend to fail together. */
+  /** Runs each opening after the first, for a request with many streams. They tend to fail together. @hidden */
   readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;
 }
 

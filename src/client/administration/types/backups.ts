@@ -5,17 +5,25 @@ import type { CallOptions } from "../../transport/http.ts";
 /** A full copy at `time`, and all changes up to `until`. */
 export interface Backup {
   readonly id: string;
+  /** When its full copy was made. */
   readonly time: string;
+  /** The revision of the full copy. */
   readonly revision: number;
+  /** The number of keys in the full copy. */
   readonly keys: number;
+  /** The time of the last change that it has after the full copy. */
   readonly until: string;
+  /** The revision of that change. */
   readonly until_revision: number;
-  /** The last of these revisions that is not known to be an expiry. Missing before 0.8.0. */
+  // Missing before 0.8.0.
+  /** The last of its revisions that is not known to be an expiry. */
   readonly written_revision?: number;
-  /** Null if 0.2.0 made the backup. */
+  // Null if 0.2.0 made the backup.
+  /** The number of keys after its last change, or null if the backup does not record it. */
   readonly until_keys: number | null;
   /** The digest of the keys. */
   readonly content: string;
+  /** The size of the backup in bytes. */
   readonly bytes: number;
   readonly complete: boolean;
   /** Present in a new backup of a group whose restore has not finished. */
@@ -25,7 +33,7 @@ export interface Backup {
 export interface ExportOptions extends CallOptions {
   /** Exports only the keys with this prefix. */
   readonly prefix?: string | undefined;
-  /** Default: the latest. */
+  /** The revision at which the keys are read. Default: the latest. */
   readonly revision?: number | undefined;
 }
 
@@ -45,21 +53,28 @@ interface LoadOptions extends CallOptions {
 export interface ImportOptions extends LoadOptions {
   /** Imports a dump even if it shows signs of data loss. */
   readonly accept_loss?: boolean | undefined;
-  /** Default: detected from the content. */
+  /** The format of the dump. Default: detected from the content. */
   readonly format?: "lines" | "workers-kv" | "consul" | "etcd" | undefined;
-  /** Numbers the requests of one import from 1 on. They share an idempotency key, and with it their leases. */
+  /**
+   * Numbers the requests of an import that you have split, from 1. They share an `idempotencyKey`, and with it their
+   * leases.
+   */
   readonly part?: number | undefined;
-  /** The revision to continue above, in place of the dump's. Only this applies to a `part`. */
+  /**
+   * The target's revisions continue above this one, in place of the dump's own. A `part` uses only this option, and
+   * ignores the dump's.
+   */
   readonly source_revision?: number | undefined;
-  /** A dry run that also counts the keys that differ from the dump. */
+  /** Makes a dry run that also counts the keys that differ from the dump. */
   readonly compare?: boolean | undefined;
 }
 
 export interface RestoreOptions extends LoadOptions {
   /** The group to write to, preferably a new one. */
   readonly into: string;
-  /** The state to restore: at a time in RFC 3339, or at a revision. Default: the latest. */
+  /** Restores the state at this time, in RFC 3339. Default: the latest. */
   readonly time?: string | undefined;
+  /** Restores the state at this revision, in place of `time`. */
   readonly revision?: number | undefined;
   /** Restores only the keys with this prefix. */
   readonly only?: string | undefined;
@@ -73,23 +88,32 @@ export interface RestoreOptions extends LoadOptions {
 
 /** The outcome of an import or a restore. */
 export interface ImportResult {
+  /** The number of new keys. */
   readonly created: number;
-  /** In a restore in place, this includes unchanged keys, which are not written. */
+  /**
+   * The number of replaced keys. In a restore into the source's own group, it includes unchanged keys, which are not
+   * written.
+   */
   readonly replaced: number;
+  /** The number of keys that were not written, as with `if_absent`. */
   readonly skipped: number;
+  /** The number of keys whose TTL is over or unknown. */
   readonly expired: number;
+  /** The number of deleted keys, as with `exact`. */
   readonly deleted?: number;
   /** The format of an imported file. */
   readonly format?: string | null;
-  /** The group, revision and time of the state that a restore used. */
+  /** The group whose backup a restore has used. */
   readonly from?: string;
+  /** The revision of the restored state. */
   readonly revision?: number;
+  /** The time of the restored state. */
   readonly time?: string;
   /** Whether the target was read back and equals the source. A longer TTL counts as equal. */
   readonly verified?: boolean;
-  /** The keys of the source that are missing or different in the target, as after writes of other clients. */
+  /** The number of the source's keys that are missing or different in the target, as after writes of other clients. */
   readonly differing?: number;
-  /** The other keys that the target has below the prefix. */
+  /** The number of other keys that the target has below the prefix. */
   readonly extra?: number;
   /** The number of tokens that were skipped because they are revoked. */
   readonly revoked?: number;
@@ -97,11 +121,17 @@ export interface ImportResult {
   readonly deleted_groups?: readonly string[];
   /** Whether an earlier attempt had already written keys. */
   readonly remembered?: boolean;
-  /** False if the target's fencing tokens may be lower than the source's. Retry as an admin, after the upgrade, or when the bucket is back. */
+  /**
+   * False if the target's fencing tokens may be lower than the source's. That happens if the token is not an admin's,
+   * the bucket is unavailable, or the nodes need an upgrade. Fix the cause, and repeat the call.
+   */
   readonly revision_raised?: boolean;
   /** Whether another deployment has made the backup. */
   readonly other_deployment?: boolean;
-  /** The replaced keys that had another content. Not counted with `exact`, or in a rollback to a time or revision. */
+  /**
+   * The number of replaced keys that had other content. They are not counted with `exact`, or in a rollback to a time
+   * or revision.
+   */
   readonly overwritten?: number;
   /** The revision at which the target's own backup has the overwritten values. */
   readonly undo_revision?: number;

@@ -3,19 +3,22 @@
 import type { CallOptions } from "../../transport/http.ts";
 import type { PageOptions } from "./requests.ts";
 
+/** A voter takes part in elections and commits. A learner only receives the log. */
 export type MemberRole = "voter" | "learner";
 
 export interface GroupSummary {
+  /** The group's name. */
   readonly group: string;
-  /** A list has these three only with `status`. */
+  /** A list has `state`, `leader` and `bytes` only with the option `status`. */
   readonly state?: "active" | "idle" | "unreachable";
   readonly leader?: string | null;
+  /** The group's size in bytes. */
   readonly bytes?: number | null;
 }
 
 export interface GroupPage {
   readonly groups: readonly GroupSummary[];
-  /** Null on the last page. */
+  /** Pass it as `cursor` to get the next page. Null on the last page. */
   readonly cursor: string | null;
 }
 
@@ -28,26 +31,34 @@ export interface GroupListOptions extends PageOptions {
   readonly deleted?: boolean | undefined;
 }
 
-/** Null means that the deployment's setting applies. */
+/** The limits of a group. Null means that the deployment's setting applies. */
 export interface GroupSettings {
+  /** Limits the history to this many revisions. */
   readonly keep_revisions: number | null;
+  /** Limits the history to this many seconds. */
   readonly keep_seconds: number | null;
+  /** Lowers what each node may store. */
   readonly max_bytes: number | null;
 }
 
 export interface Group extends Required<GroupSummary>, GroupSettings {
+  /** All nodes of the group. */
   readonly nodes: readonly Pick<Member, "id" | "role" | "location_hint">[];
 }
 
-/** A missing field stays unchanged. */
+/** A change of a group's nodes or {@link GroupSettings}. A field that it leaves out stays as it is. */
 export type GroupChange = { readonly [Name in keyof GroupSettings]?: number | null | undefined } & {
+  /** All nodes of the group. */
   readonly nodes?: readonly Omit<NewMember, "promote">[] | undefined;
 };
 
 export interface GroupDeletionOptions extends CallOptions {
-  /** Deletes only the group with this epoch. The error `not_confirmed` has it in `facts`. */
+  /**
+   * Deletes the group only if it has this epoch, a number that tells it from deleted groups of the same name. The error
+   * `not_confirmed` has the epoch in its `facts`.
+   */
   readonly epoch?: number | undefined;
-  /** A repetition with this key does not delete a successor of the group. */
+  /** Makes a repetition safe: it does not delete a new group that has taken the name meanwhile. */
   readonly idempotencyKey?: string | undefined;
 }
 
@@ -56,6 +67,7 @@ export interface GroupDeletion {
   readonly state: "deleted" | "deleting";
   /** The nodes that did not respond. Repeat the call to delete their data. */
   readonly remaining: readonly string[];
+  /** Present if, for example, the name was never used. */
   readonly warning?: string;
 }
 
@@ -64,8 +76,11 @@ export interface Member {
   readonly role: MemberRole;
   /** Whether this learner becomes a voter as soon as it has caught up. */
   readonly promoting: boolean;
+  /** The node's region, such as `weur`, or null. */
   readonly location_hint: string | null;
+  /** How many log entries it is behind. */
   readonly lag?: number;
+  /** The time since it was last heard from. */
   readonly last_contact_ms?: number | null;
 }
 
@@ -73,10 +88,14 @@ export interface Members {
   readonly group: string;
   readonly leader: string | null;
   readonly term: number;
+  /** The index of the last log entry that was applied to the data. */
   readonly index: number;
   /** Whether a change of several members is in progress. */
   readonly joint: boolean;
-  /** The target of the last transfer, to which the leadership returns. Missing: it follows the callers. */
+  /**
+   * The node that was last chosen with `transferLeadership`, to which the leadership returns. If it is missing, the
+   * leadership goes to a node near the callers.
+   */
   readonly chosen_leader?: string;
   readonly members: readonly Member[];
 }
@@ -84,9 +103,11 @@ export interface Members {
 /** By default the node joins as a learner, and becomes a voter when it has caught up. */
 export interface NewMember {
   readonly id: string;
+  /** With `"learner"`, the node stays a learner. */
   readonly role?: MemberRole;
   /** A region, such as `weur`. */
   readonly location_hint?: string;
+  /** Whether the node becomes a voter only once it has caught up. With false, a new voter votes at once. */
   readonly promote?: boolean;
 }
 
@@ -97,9 +118,14 @@ export interface ForceOptions extends CallOptions {
 
 export interface Recovery {
   readonly group: string;
+  /** The survivor. */
   readonly node: string;
+  /** The group's id, which changes with each recovery. */
   readonly group_id: string;
+  /** The end of the survivor's log. */
   readonly last_index: number;
+  /** The number of its log entries that the recovery has committed. */
   readonly newly_committed: number;
+  /** A text about the consequences. */
   readonly warning: string;
 }

@@ -2,19 +2,25 @@
 
 import type { MemberRole } from "./groups.ts";
 
-/** Only a reachable node has the fields from `role` on. */
+/** The state of one node. Only a reachable node has the fields from `role` on. */
 export interface NodeState {
   readonly id: string;
   readonly member: MemberRole;
+  /** The node's region, such as `weur`, or null. */
   readonly location_hint: string | null;
+  /** Whether the node has responded. */
   readonly reachable: boolean;
-  /** Missing from nodes before 0.3.0. */
+  // Missing from nodes before 0.3.0.
+  /** The release that the node runs. */
   readonly version?: string;
-  /** Only for a node that a repair has put into another region: the one to which it will move back. */
+  /**
+   * If automatic repair has created this node to replace one in another region: that region, to which the group will
+   * try to return.
+   */
   readonly home_region?: string;
   /** Where the node runs, such as `AMS`. Only with `RAFT_TRACE_URL`. */
   readonly data_center?: string;
-  /** Why the node is unreachable. */
+  /** Why the node is unreachable, or the reason for its `standing`. */
   readonly reason?: string;
   readonly role?: "follower" | "preCandidate" | "candidate" | "leader";
   readonly term?: number;
@@ -23,19 +29,31 @@ export interface NodeState {
   readonly log?: Readonly<Record<"first_index" | "last_index" | "commit_index" | "applied_index", number>>;
   /** The number of committed entries that the node has not applied. */
   readonly lag?: number;
+  /** The 99th percentile of its round trips with the leader. */
   readonly round_trip_ms?: number | null;
+  /** The median of those round trips. */
   readonly median_round_trip_ms?: number | null;
+  /** The time since it heard from the leader. Null for the leader. */
   readonly last_contact_ms?: number | null;
+  /** Whether the group is idle. */
   readonly quiescent?: boolean;
+  /** Its storage. `full_in_ms` is the time until it is full at the present rate. */
   readonly store?: {
     readonly bytes: number;
     readonly limit: number;
     readonly full: boolean;
     readonly full_in_ms: number | null;
   };
+  /**
+   * `"member"`, `"joining"`, `"removed"`, `"fenced"` if it may not take part because its storage was lost or changed,
+   * or `"superseded"` if the group was recovered without it.
+   */
   readonly standing?: string;
+  /** Present if it has no space for a snapshot, has deleted its data for one, or has data that differs. */
   readonly problem?: string;
+  /** Present while it waits after repeated failures. */
   readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number };
+  /** Present if its data has differed from that of other nodes. */
   readonly divergence?: { readonly state: "rebuilding" | "rebuilt" | "disputed"; readonly nodes?: readonly string[] };
 }
 
@@ -55,11 +73,15 @@ export interface GroupState {
     readonly transfer_cause?: string;
     readonly age_ms: number;
   };
+  /** The index of the last committed log entry, or null if it is unknown. */
   readonly commit_index: number | null;
+  /** Whether a change of several members is in progress. */
   readonly joint: boolean;
+  /** The group's id, which changes with each recovery. */
   readonly group_id: string | null;
   readonly nodes: readonly NodeState[];
-  /** Servers before 0.3.0 return none of the following. */
+  // Servers before 0.3.0 return none of the following.
+  /** What is wrong with the group, and what to do. */
   readonly health?: Health;
   /** Null in a deployment without a bucket. */
   readonly backup?: BackupAge | null;
@@ -74,8 +96,11 @@ export interface Finding {
   /** Such as `node_down`. Programs can rely on it, but not on the texts. */
   readonly code: string;
   readonly level: HealthLevel;
+  /** What is wrong, for people. */
   readonly text: string;
+  /** What to do, for people. */
   readonly advice: string;
+  /** The affected nodes. */
   readonly nodes: readonly string[];
   /** Whether the replacement of these nodes would repair it, and is possible now. */
   readonly replaceable?: boolean;
@@ -85,6 +110,7 @@ export interface Health {
   readonly level: HealthLevel;
   /** Whether the group can write, if need be after it has woken. */
   readonly available: boolean;
+  /** A text for people. */
   readonly summary: string;
   /** The most urgent one first. */
   readonly findings: readonly Finding[];
@@ -95,45 +121,55 @@ export interface BackupAge {
   readonly planned: boolean;
   /** When a backup last had the group's present state. Null if none is known. */
   readonly time: string | null;
+  /** The milliseconds since `time`. */
   readonly age_ms: number | null;
 }
 
-/** In US dollars. `max_duration` is not part of the total. */
+/**
+ * Each item in US dollars, and their `total`. `max_duration` is the cost if Cloudflare bills all the time that the
+ * nodes were awake, and is not part of the total.
+ */
 export type Dollars = Readonly<
   Record<"worker_requests" | "object_requests" | "rows_written" | "storage" | "total" | "max_duration", number>
 >;
 
 /** What a group costs at list prices, from the counts of this calendar month (UTC). */
 export interface Cost {
+  /** The date of the list prices. */
   readonly prices_as_of: string;
+  /** When the counts began. */
   readonly since: string;
+  /** The time that the counts cover. */
   readonly counted_ms: number;
   /** The number of nodes whose counts are included. */
   readonly nodes: number;
   readonly counts: Readonly<
     Record<"reads" | "writes" | "object_requests" | "rows_written" | "awake_ms" | "stored_bytes", number>
   >;
+  /** The cost of these counts. */
   readonly spent: Dollars;
-  /** 30 days at the same rate. */
+  /** The cost of 30 days at the same rate. */
   readonly month: Dollars;
-  /** The same reads, writes and data in one Durable Object. */
+  /** What the same reads, writes and data would cost in one Durable Object. */
   readonly plain_object_month: Dollars;
 }
 
 export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
-  /** That of the Worker. */
+  /** The Worker's release. */
   readonly version: string;
-  /** The storage formats. Missing before 0.4.0. */
+  // Missing before 0.4.0. `stored` and `allowed` came with 0.5.0, and `unasked` with 0.6.0.
+  /** The storage formats, each named by a release. */
   readonly format?: {
     /** The later of `stored` and `allowed`. No earlier release is safe for a rollback. */
     readonly written: string;
-    /** The latest format in any group. Null if no node has reported it, and missing before 0.5.0. */
+    /** The latest format in any group, not counting replicated objects. Null if no node has reported it. */
     readonly stored?: string | null;
-    /** That of `RAFT_FORMAT`. Missing before 0.5.0. */
+    /** The value of `RAFT_FORMAT`. */
     readonly allowed?: string;
+    /** The newest format that the Worker's release knows. */
     readonly newest: string;
     readonly can_raise: boolean;
-    /** The bindings of Durable Objects beside the store, which were not asked for their release. Missing before 0.6.0. */
+    /** The bindings of Durable Objects beside the store, which were not asked for their release. */
     readonly unasked?: readonly string[];
   };
   /** `group` is null for the deployment itself. */
@@ -143,6 +179,7 @@ export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
 
 export interface GroupHealth extends Pick<Health, "level" | "available"> {
   readonly group: string;
+  /** Whether the group is idle. */
   readonly quiescent: boolean;
   readonly leader: string | null;
   /** The time since its nodes were asked. */

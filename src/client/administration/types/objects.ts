@@ -8,10 +8,11 @@ export interface ObjectClasses {
   readonly has_store: boolean;
   /** Without the bucket `RAFT_BACKUPS`, objects are neither listed nor backed up. */
   readonly has_bucket: boolean;
-  /** What `RAFT_MAINTENANCE` has closed. Missing before 0.6.0. */
+  // This field, `other_bindings` and a class's `left_behind` are missing before 0.6.0.
+  /** What `RAFT_MAINTENANCE` has closed. */
   readonly maintenance?: "store" | "all" | null;
   readonly classes: readonly ObjectClass[];
-  /** The Durable Object bindings without a plan or registered objects, such as those of plain classes. Missing before 0.6.0. */
+  /** The Durable Object bindings without a backup plan or registered objects, such as those of plain classes. */
   readonly other_bindings?: readonly string[];
 }
 
@@ -28,7 +29,7 @@ export interface ObjectClass {
     readonly waiting: number;
     readonly failures: readonly (ObjectIdentity & { readonly reason: string })[];
   } | null;
-  /** The objects whose newest data is in an earlier deployment, with the first 100 of them. Missing before 0.6.0. */
+  /** The objects whose newest data is in an earlier deployment, with the first 100 of them. */
   readonly left_behind?: {
     readonly count: number;
     readonly objects: readonly (ObjectIdentity & {
@@ -52,17 +53,18 @@ export interface ObjectIdentity {
 export type ObjectChoice = string | { readonly group: string };
 
 export interface ObjectListOptions extends CallOptions {
+  /** Lists only the names that begin with it. */
   readonly prefix?: string | undefined;
   /** `next` of the previous page. */
   readonly after?: string | undefined;
-  /** 1 to 1,000, default 100. */
+  /** The size of the page, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined;
 }
 
 export interface ObjectPage {
   readonly class: string;
   readonly objects: readonly ObjectSummary[];
-  /** Null on the last page. */
+  /** Pass it as `after` to get the next page. Null on the last page. */
   readonly next: string | null;
 }
 
@@ -74,6 +76,7 @@ export interface ObjectSummary extends ObjectIdentity {
 
 export interface ObjectState extends ObjectSummary, Pick<GroupState, "leader" | "quiescent" | "nodes"> {
   readonly class: string;
+  /** Whether the cron trigger backs up the objects of its class. */
   readonly planned: boolean;
   /** Whether it has changed since its last backup. */
   readonly changed: boolean;
@@ -87,8 +90,9 @@ export interface ObjectState extends ObjectSummary, Pick<GroupState, "leader" | 
 
 export interface ObjectBackup {
   readonly id: string;
-  /** RFC 3339. */
+  /** When it was made, in RFC 3339. */
   readonly time: string;
+  /** The size of the backup in bytes. */
   readonly size_bytes: number;
   readonly reason: "plan" | "manual" | "before_restore";
   /** Whether another deployment has written it to the same bucket. */
@@ -101,7 +105,7 @@ export interface ObjectBackupResult extends ObjectIdentity {
 }
 
 export interface ObjectRestoreOptions extends CallOptions {
-  /** The id of a backup. */
+  /** The id of a backup. Default: the last backup. */
   readonly backup?: string | undefined;
   /** Selects the last backup up to this time, in RFC 3339. */
   readonly time?: string | undefined;
@@ -109,6 +113,7 @@ export interface ObjectRestoreOptions extends CallOptions {
 
 export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "unrestored"> {
   readonly class: string;
+  /** The backup that was restored. */
   readonly restored: ObjectBackup;
   /** The backup of the data that was replaced, if there is one. A repeat names that of its first attempt. */
   readonly saved: ObjectBackup | null;

@@ -3,7 +3,7 @@
 import type { CallOptions } from "../../transport/http.ts";
 
 export interface PageOptions extends CallOptions {
-  /** 1 to 1,000, default 100. */
+  /** The size of the page, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined;
   /** The cursor of the previous page. */
   readonly cursor?: string | null | undefined;
@@ -11,8 +11,11 @@ export interface PageOptions extends CallOptions {
 
 export interface Lease {
   readonly id: string;
+  /** The lease's full TTL. */
   readonly granted_ttl_ms: number;
+  /** The time that it has left. */
   readonly remaining_ms: number;
+  /** The keys that expire with it. A key that is not valid UTF-8 comes in base64. */
   readonly keys: readonly { readonly key: string; readonly key_encoding?: "base64" }[];
 }
 

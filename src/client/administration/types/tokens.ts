@@ -33,6 +33,7 @@ export interface Disconnection {
 export interface Token extends Caller, Disconnection {
   readonly id: string;
   readonly name: string;
+  /** When it was created, in RFC 3339. */
   readonly created_at: string;
   /** The admin that created it, unless that was `API_TOKEN`. */
   readonly created_by?: string;
@@ -53,11 +54,13 @@ export interface TokenWithSecret extends Token {
 export interface TokenChange {
   readonly name?: string | undefined;
   readonly role?: TokenRole | undefined;
+  /** Names of groups, or the beginnings of names followed by `*`. */
   readonly groups?: readonly string[] | undefined;
+  /** The key prefixes that the token may use, or `"all"`. */
   readonly prefixes?: readonly string[] | "all" | undefined;
   /** A duration such as `30d`, or `never`. */
   readonly ttl?: string | undefined;
-  /** RFC 3339, instead of `ttl`. */
+  /** A time in RFC 3339, in place of `ttl`. */
   readonly expires_at?: string | null | undefined;
   /** 0 removes a limit. */
   readonly quotas?: { readonly [Name in keyof Quotas]?: number | null | undefined } | undefined;
@@ -86,7 +89,7 @@ export interface Revocation extends Disconnection {
 
 export interface TokenPage {
   readonly tokens: readonly Token[];
-  /** Null on the last page. */
+  /** Pass it as `cursor` to get the next page. Null on the last page. */
   readonly cursor: string | null;
 }
 

@@ -33,7 +33,9 @@ export type { Position };
 
 /** The result that a node returned. */
 export interface NodeAnswer {
+  /** The bytes that the state machine returned. */
   readonly body: Uint8Array;
+  /** The position in the log of the node that responded. */
   readonly position: Position;
   /** True when an earlier attempt of the same write may still take effect. */
   readonly ambiguous: boolean;

@@ -113,7 +113,7 @@ function foundersOf({ present }: GroupEntry, { members }: Target): readonly stri
   return present?.founding?.voters ?? null;
 }
 
-/** Deletes the data of nodes that earlier attempts did not reach. */
+/** Completes the deletions of groups, by deleting the data of nodes that earlier attempts did not reach. */
 export async function finishDeletions(env: Env): Promise<void> {
   const cluster = new ClusterClient();
   const target = systemTarget(env, finishTimeoutMs);
