@@ -38,6 +38,8 @@ export interface Example {
 export const exampleHost = "localhost:8787";
 
 const fencedBlock = /^```(\w+)\n(.*?)^```$/gms;
+/** A declaration on a generated page, which is no example. */
+const signatureBlock = /^```ts signature\n.*?^```$/gms;
 const anyHeading = /^#+ (.+)$/gm;
 
 export function readBlocks(path: string): Block[] {
@@ -51,7 +53,7 @@ export function readBlocks(path: string): Block[] {
 
 /** Returns the prose of a page, because blocks can contain text that looks like headings or links. */
 export function withoutBlocks(page: string): string {
-  return page.replaceAll(fencedBlock, "");
+  return page.replaceAll(signatureBlock, "").replaceAll(fencedBlock, "");
 }
 
 /** Returns the commands of a block that call the store, each with its lines of `# output`. */
