@@ -29,6 +29,20 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.part }}
 
+  # The generators of the reference and the site have their own packages, which .ci/run does not install.
+  manual:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run reference -- --check
+      - run: npm run site -- --base /durable-raft/
+
   # Cloudflare updates its runtime several times a week, whatever the lockfile says.
   canary:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
