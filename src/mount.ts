@@ -31,6 +31,8 @@ export const mountedPaths = new Set<string>();
  * Call it once, at the top level of the Worker's module, because the store remembers the leaders of groups. Throws a `TypeError`
  * for a pattern or a relative path.
  *
+ * A proxy in front of the Worker must pass the path on unchanged.
+ *
  * @param path the full path in the Worker's address, such as `/store`
  */
 export function mountStore(path: string, options: MountOptions = {}): MountedStore {

@@ -8,6 +8,8 @@ import { runObjectBackups } from "./objects/schedule.ts";
 /**
  * Completes the deletions and registrations of groups, makes the backups of the plan, and posts changes of health. Throws if a
  * backup or the post fails, so that the platform shows the trigger as failed.
+ *
+ * To run only one part, call `finishDeletions`, `runBackups` or `announceHealth`.
  */
 export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) => {
   const firedMs = Date.now();

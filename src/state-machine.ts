@@ -92,6 +92,9 @@ export interface StateMachine extends StateMachineHooks {
    *   wrong name, because the snapshot's triggers may be the cause. So check types and sizes before you write.
    * - If the receiver can't hold both its old and its new tables, remove it and add it again. The new ones can take twice the
    *   sender's space with a descending primary key or foreign keys, and grow by the defaults of added columns.
+   *
+   * Do not begin a name with `raft_`, or use the name `snapshot_definitions`. For search, use FTS5 as an index of a
+   * listed table (`content = 'table'`), which each node builds itself.
    */
   readonly tables: readonly string[];
 
@@ -119,6 +122,8 @@ export interface StateMachine extends StateMachineHooks {
    * rules. During a deploy, old and new nodes apply the same log. So the leader uses new rules only after the code of
    * every member knows them. An integer from 0 to 255. From 6 on, a node stops before a command whose rules it does not know,
    * and a new group does not wait for an absent member, unless that has reported a number below 6.
+   *
+   * If you define the hook `predictResult`, it must branch on the command's rules too.
    */
   readonly rules?: number;
 
@@ -221,7 +226,7 @@ export interface Sink {
    */
   onRoom?(proceed: () => void): void;
   /**
-   * Calls `receive` with each message that the subscriber sends. Without this call, such a message ends the connection. The
+   * Calls `receive` with each message that the subscriber sends. Without this call, such a message closes a WebSocket with 1003. The
    * node stays in memory until the promise resolves. Missing: this connection takes no messages.
    */
   onMessage?(receive: (message: string | ArrayBuffer) => Promise<void>): void;

@@ -15,9 +15,9 @@ const programsOf = (page: string): string[] =>
     .filter(({ language }) => /^(?:ts|typescript)$/.test(language))
     .map(({ text }) => text);
 
-/** Whole Workers, except those that need the packages of `cf` or a framework. */
+/** Whole Workers, except those that need the packages of a framework. */
 const workers = pages
-  .filter((page) => !/(?:cf|frameworks)\.md$/.test(page))
+  .filter((page) => !page.endsWith("frameworks.md"))
   .flatMap(programsOf)
   .filter((text) => text.startsWith("import ") && text.includes("export default"));
 

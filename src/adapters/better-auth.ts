@@ -41,7 +41,12 @@ async function keyOf(prefix: string, name: string): Promise<string> {
   return prefix + hashed + Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** @param prefix begins all keys in the store */
+/**
+ * Returns a secondary storage for Better Auth. If a user signs in twice at the same moment, `listSessions` may miss
+ * one session, because Better Auth overwrites its list of sessions without a check.
+ *
+ * @param prefix begins all keys in the store
+ */
 export function raftStorage(raft: AuthStore, options: { readonly prefix?: string } = {}): AuthStorage {
   const { prefix = "auth/" } = checked(options, ["prefix"]);
   const ttlMsOf = (seconds: number): number => Math.max(1, Math.ceil(seconds * 1000));

@@ -141,6 +141,10 @@ export class RaftClient {
    * Returns the keys below a prefix as typed values, which a Standard Schema checks on each write and read. It makes no
    * request. See docs/build/collections.md.
    *
+   * The schema runs several times for one write, so it should have no side effects. A random default differs on each
+   * read of an older value, until an update stores it. A field that a transform adds is stored too, so a strict schema
+   * would refuse it on the next read.
+   *
    * @throws `invalid_parameter` if the prefix is empty, or `schema` is not a Standard Schema.
    */
   collection<Input, Output>(
@@ -409,7 +413,11 @@ export class RaftClient {
     return limit(this.api, name, options);
   }
 
-  /** Gives back the cost of an admitted `limit` call with these options. Other isolates see it within two seconds. */
+  /**
+   * Gives back the cost of an admitted `limit` call with these options. Other isolates see it within two seconds.
+   *
+   * Each access token has its own idempotency keys, so a refund that you repeat with another token refunds again.
+   */
   refundLimit(name: string, options: RefundOptions): Promise<void> {
     return refundLimit(this.api, name, options);
   }
@@ -712,6 +720,9 @@ export function connect(store: RaftBinding | string | URL, options?: Omit<Connec
 /**
  * Without a `url`, a Worker gets its binding `RAFT`, or else the store that it exports. Other programs get
  * `http://localhost:8787`.
+ *
+ * In a Worker that has neither, calls fail with `invalid_parameter`. If `NODE_ENV` is `development` or `test`, the
+ * client warns and tries that address instead.
  */
 export function connect(options?: ConnectOptions): RaftClient;
 export function connect(store?: RaftBinding | string | URL | ConnectOptions, options: ConnectOptions = {}): RaftClient {

@@ -61,6 +61,10 @@ export interface StorePart {
 /**
  * Returns the `worker` of `defineConfig`, with the store's class, variables, flags and limits. The Worker's own
  * variables take precedence. Throws a `TypeError` that names an invalid option.
+ *
+ * `cf` can't set `code_update_strategy`, so a busy node can run the old code for five minutes after a deploy. `raftctl
+ * dev` and `startCluster` read `cloudflare.config.ts` without Vite's plugins or assets, and take its `mode` from
+ * `--env` or `env`.
  */
 export function withStore<const Own extends Worker>(
   worker: Own | Promise<Own> | ((context: Context) => Own | Promise<Own>),

@@ -21,6 +21,9 @@ holdWaysOut(workerEnv);
  * leader runs a method, and every node repeats what it has written, completely or not at all.
  *
  * Fields can cache rows: a node constructs the class again whenever the rows are not those that the instance has left.
+ *
+ * The constructor also runs once whenever a node starts, even on a follower, and the writes of that run are not
+ * stored. A follower that serves stale reads constructs the class again after each write.
  */
 export abstract class Replicated<Environment = unknown> extends DurableObject<Environment> {
   /**
@@ -68,6 +71,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /**
    * Creates the tables of version 1. Do not change it later: use `onMigrate`. By default it runs what the constructor has passed
    * to `blockConcurrencyWhile`, such as a migrator.
+   *
+   * This method and `onMigrate` can set the alarm, but can't use `schedule`, `after` or `send`.
    */
   protected onCreate(): unknown {
     return this.#runCallbacks();
@@ -94,6 +99,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * A node counts as hanging after `timeoutMs`, and at least 10 s. Without a majority, the nearest node gets the request after
    * about 10 s. Reading `ctx.storage.sql` here during an uncommitted call drops the instance. WebSockets that this method has
    * accepted close with 1012 when the instance is dropped.
+   *
+   * If the node hangs, the stub repeats only a GET or HEAD request. A request that fails may still have taken effect.
    *
    * @param self the object, with the type `Replica` of your class
    */
@@ -140,6 +147,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * effect and does not run again.
    * During a deploy it is retried with backoff: for an hour if it is missing or throws on old tables, and for a minute if it
    * waits for the outside. Later schedules can overtake it. If it outlasts an election, calls wait until each node has run it.
+   *
+   * If a scheduled method or the alarm crashes its node by exceeding Cloudflare's memory or CPU limit, the nodes pause
+   * both for 30 seconds to 10 minutes.
    *
    * @param when a time, or milliseconds from now
    * @returns an id for `unschedule`

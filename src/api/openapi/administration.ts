@@ -81,7 +81,10 @@ export const tokensDescription: ResourceDescription = {
     "POST /v1/tokens": {
       id: "createToken",
       summary: "Creates a token.",
-      description: "Without `groups`, `prefixes`, `quotas` and `ttl`, it covers everything and never expires.",
+      description:
+        "Without `groups`, `prefixes`, `quotas` and `ttl`, it covers everything and never expires. " +
+        "A token with prefixes can't list all leases, read metrics, or use a lease with keys outside its prefixes. " +
+        "Tokens with identical prefixes share their leases, except on command streams.",
       body: jsonData(objectOf({ ...identity, ...optional(wanted) }), example),
       answers: { 201: answer("The token.", "NewToken") },
     },

@@ -306,7 +306,13 @@ export const groupsDescription: ResourceDescription = {
       description:
         "New nodes receive the data before old ones are removed. If old and new voters together would be two, or " +
         "more than nine, move in two steps. `max_bytes` is at least 1,000,000.",
-      query: { recreate: flag("`true` creates a new group in place of a deleted one.") },
+      query: {
+        recreate: flag(
+          "`true` creates a new group in place of a deleted one. It reuses no revision, lease id or fencing token, and " +
+            "does not see the old backups. The request returns 503 until enough of the old nodes are erased. Until " +
+            "all are, a stale read can return the old data.",
+        ),
+      },
       body: { ...jsonData("GroupChange"), required: false },
       answers: ok("The group.", "Group"),
       errors: [
@@ -320,7 +326,8 @@ export const groupsDescription: ResourceDescription = {
       summary: "Deletes a group with all its data.",
       description:
         "The group `default` can't be deleted. Later requests get 410 `group_deleted`, until you create the group " +
-        "again with `recreate=true`.",
+        "again with `recreate=true`. Tokens that name the group lose access within ten seconds, and its etcd users " +
+        "are deleted.",
       query: {
         confirm: { ...textThat("The name of the group."), required: true },
         epoch: described(whole, "Deletes the group only if it has this epoch, as reported by `not_confirmed`."),

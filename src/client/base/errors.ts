@@ -19,6 +19,10 @@ export interface ErrorDetails {
  * The error of every call. Its `message` begins with its `code`. A method names only the codes that are specific to it.
  * Any call can also fail because of its arguments, its token or group, an outage or a full store: see
  * docs/reference/errors.md.
+ *
+ * After a temporary error, the client retries until its timeout. It then throws the last attempt's error, or the one
+ * before if the last attempt merely ran out of time. If your `signal` ends the call, `facts.earlier` has the message
+ * of the last failed attempt.
  */
 export class RaftError extends Error {
   /** Always `"RaftError"`. */

@@ -349,7 +349,11 @@ export interface TxnResult<Found = Entry> {
 export interface WatchOptions extends Span, ReadOptions {
   /** The first revision to report. Default: the next one. */
   readonly from?: number;
-  /** The `id` of the last change that you have handled, in place of `from`. */
+  /**
+   * The `id` of the last change that you have handled, in place of `from`.
+   *
+   * A resumed watch reveals the names of deleted keys, so don't let visitors choose this value.
+   */
   readonly after?: string;
   /** Adds the previous entry to each change. */
   readonly previous?: boolean;

@@ -128,6 +128,9 @@ export class Collection<Output, Input = Output, Key extends string | number = st
    * or its unchanged fields, and logs a warning once if it has to guess. To notice such copies, it may pass objects
    * whose fields are getters. `console.log` shows these as `[Getter/Setter]`, so log the result of `get` or `update`
    * instead.
+   *
+   * Hidden data follows an object wherever `modify` puts it. A named field keeps its hidden data unless its `id`
+   * changes, and an element of an array keeps it if its `id` or its whole content is unchanged.
    */
   update<Result extends Updated<Output | Input>>(
     key: own.CollectionKeyInput<Key>,

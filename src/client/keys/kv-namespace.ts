@@ -10,6 +10,9 @@ type ServiceBinding = Record<"fetch" | "connect", unknown>;
 /**
  * Gives a service binding to `KvNamespace` the types of Workers KV. The result also takes what RPC cannot send: a `URL` as a key,
  * or an instance of a class as metadata. Its methods are plain functions, which have `bind`, `call` and `apply`.
+ *
+ * `list` omits private keys unless its prefix begins with `_raft/`. The binding's prop `prefixes` applies to the whole
+ * key, including the prop `prefix`.
  */
 export function kvNamespace<Binding extends ServiceBinding>(
   binding: Binding,

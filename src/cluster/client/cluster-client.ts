@@ -250,6 +250,9 @@ export class ClusterClient {
   /**
    * Opens a stream of the state machine's messages. If its node fails, the stream continues at another one. Throws an
    * `ApiError` if no node opens it within the target's time.
+   *
+   * A node ends its streams when it leaves the group, is recovered by force, or has had no leader for 10 seconds. The
+   * stream then continues with the request that `resume()` returns, and throws if it finds no node for 30 seconds.
    */
   async subscribe(target: Target, options: SubscribeOptions): Promise<MessageStream> {
     // Each opening is authorized: the node may have ended the stream because the caller's token has changed.
@@ -275,6 +278,10 @@ export class ClusterClient {
   /**
    * Opens a WebSocket of the state machine's messages. The response has status 101, the `webSocket`, and the node's position
    * in its headers. Throws an `ApiError` if no node opens it.
+   *
+   * The socket does not continue at another node, so its client has to reconnect. Cloudflare does not report how much
+   * a client has read. So the client must send the text `ping`, and another some time after each `pong`, from which
+   * the node computes the sink's `pendingBytes`.
    */
   subscribeSocket(target: Target, request: SubscribeRequest): Promise<Response> {
     return this.authorizedAfresh(target, async (access) => {

@@ -49,6 +49,8 @@ export async function failingEntries(cluster: ClusterClient, target: Target): Pr
  * With `force`, it does without the nodes that do not respond, as before a forced recovery. With `onward`, it also
  * skips the commands after the entry, as far as the logs reach now. No node has applied any of them.
  *
+ * Skipping does not help if `nextTimerMs` or `createStateMachine` throws. Deploy corrected code then.
+ *
  * @throws `not_skippable` unless a node has failed at this entry and none is known to have applied it.
  * @throws `node_unreachable` without a majority of the voters, or with `onward` without all members.
  */

@@ -93,7 +93,12 @@ type UntypedNamespace = {
 } & Replicas<unknown> &
   DurableObjectNamespace;
 
-/** @param namespace the binding of the class */
+/**
+ * Returns the objects of a replicated class, which you call as through the platform's namespace, as in
+ * `replicas(env.CART).get("ada").add("tea")`.
+ *
+ * @param namespace the binding of the class
+ */
 export function replicas<Class extends BoundClass>(
   namespace: DurableObjectNamespace<Class> & IfKnown<Class>,
   env?: object,

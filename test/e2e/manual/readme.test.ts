@@ -171,7 +171,7 @@ test("the programs of all pages compile", () => {
 
 test("the Workers and recipes of the manual compile in a new project", async () => {
   // The Workers of these pages need the packages of `cf` or a framework.
-  const ordinary = pages.filter((page) => !/(?:cf|frameworks)\.md$/.test(page));
+  const ordinary = pages.filter((page) => !page.endsWith("frameworks.md"));
   const blocks = [...ordinary, "docs/template/store/README.md"].flatMap((page) =>
     readBlocks(page)
       .filter(({ language }) => /^(?:ts|typescript)$/.test(language))

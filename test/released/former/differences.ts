@@ -123,4 +123,9 @@ export const differences: readonly Difference[] = [
       /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise|rise only after a whole export|no write that comes just before it)/,
     step: "always raises the target to a revision with 16 digits",
   },
+  ...[
+    /^test\/e2e\/large-files\S+ > each refusal of a large value names the page/,
+    /^test\/cli\/restore\/file-restore\S+ > nothing is written for large values: .*said: StringMatching/,
+    /^test\/cli\/workers-kv\/sync\S+ > the refusal of a large value names the recipe/,
+  ].map((failure) => ({ failure, unpromised: "the path of the manual's page that a message names" })),
 ];
