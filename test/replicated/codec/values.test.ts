@@ -5,6 +5,8 @@ import { describe, expect, test } from "vitest";
 import { Chance } from "../../../src/replicated/sandbox/chance.ts";
 import { RunTimers } from "../../../src/replicated/sandbox/run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "../../../src/replicated/sandbox/deterministic-globals.ts";
+import { withReferences } from "../../../src/replicated/codec/attachments.ts";
+import { encodeArguments } from "../../../src/replicated/codec/call-codec.ts";
 import { decodeValue, encodeForPut, encodeStored, encodeValue } from "../../../src/replicated/codec/values.ts";
 
 /** Newer than the types of this project. */
@@ -155,4 +157,17 @@ test("put stores the entries of a map, whatever its class iterates over", () => 
     }
   }
   expect(decodeValue(encodeForPut(new Hiding([["a", 1]])))).toEqual(new Map([["a", 1]]));
+});
+
+test.each([
+  ["a method", () => 1],
+  ["a response", new Response("text")],
+  ["an object with a method", { format: () => 1 }],
+])("an error that hides %s travels as data, which every class accepts as an argument", (_, value) => {
+  const error = Object.defineProperties(new Error("failed"), { helper: { value }, status: { value: 404 } });
+  const attachments = withReferences();
+  const bytes = encodeArguments({ method: "report", args: [error] }, attachments);
+  expect(attachments).toHaveLength(0);
+  const [found] = decodeValue(bytes) as [Error];
+  expect([found.message, Object.entries(found)]).toEqual(["failed", [["status", 404]]]);
 });
