@@ -123,49 +123,26 @@ export function refuseParameters(request: Request): void {
   if (queryParts(request).length > 0) throw new ApiError("invalid_parameter", "This path takes no parameters.");
 }
 
-/** The first byte of a cursor. Lists that have one order use `plain`, as all lists did before 0.8.0. */
-const cursorKinds = { plain: 1, forward: 2, reverse: 3 };
+const version = 1;
 const defaultLimit = 100;
 export const cursorRule = "must come from an earlier page";
 
-/**
- * The next page starts after `key`, even if other parameters change.
- *
- * @param reverse the direction, for a list that has two
- */
-export function encodeCursor(key: Uint8Array, reverse?: boolean): string {
-  return encodeBase64Url(Uint8Array.of(kindOf(reverse), ...key));
+/** The next page starts after `key`, even if other parameters change. */
+export function encodeCursor(key: Uint8Array): string {
+  return encodeBase64Url(Uint8Array.of(version, ...key));
 }
 
 /** The last key of the previous page. Undefined if the text is not a cursor. */
 export function decodeCursor(text: string): Uint8Array | undefined {
   const bytes = decodeBase64Url(text);
-  const isCursor = bytes !== undefined && Object.values(cursorKinds).includes(bytes[0] ?? 0);
-  return isCursor && bytes.length >= 2 && bytes.length <= maxKeyBytes + 1 ? bytes.subarray(1) : undefined;
+  if (bytes?.[0] !== version || bytes.length < 2 || bytes.length > maxKeyBytes + 1) return undefined;
+  return bytes.subarray(1);
 }
 
-/**
- * The last key of the previous page. Null for an empty cursor, which means the first page. Refuses a cursor of the other
- * direction, because the list would repeat the keys of the earlier pages.
- */
-export function keyInCursor(text: string, reverse: boolean, refuse: Refuse): Uint8Array | null {
-  if (text === "") return null;
-  const key = decodeCursor(text) ?? refuse("cursor", cursorRule);
-  if (decodeBase64Url(text)?.[0] !== kindOf(!reverse)) return key;
-  return refuse(
-    "cursor",
-    `comes from a list ${reverse ? "without" : "with"} reverse. Pass the same reverse for each page`,
-  );
-}
-
-function kindOf(reverse: boolean | undefined): number {
-  if (reverse === undefined) return cursorKinds.plain;
-  return reverse ? cursorKinds.reverse : cursorKinds.forward;
-}
-
-/** Like `keyInCursor`, for the parameter `cursor`. */
-export function keyBeforePage(parameters: Parameters, reverse = false): Uint8Array | null {
-  return keyInCursor(parameters.text("cursor") ?? "", reverse, refuseParameter);
+/** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */
+export function keyBeforePage(parameters: Parameters): Uint8Array | null {
+  if (parameters.text("cursor") === "") return null;
+  return parameters.parsed("cursor", decodeCursor, cursorRule) ?? null;
 }
 
 /** The number of items on a page, from the parameter `limit`. */

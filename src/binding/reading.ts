@@ -1,7 +1,7 @@
 /** Reads for other Workers. */
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
-import { encodeCursor, keyInCursor } from "../api/parameters.ts";
+import { decodeCursor, encodeCursor } from "../api/parameters.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
@@ -79,7 +79,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
     if (bytes.length > maxKeyBytes) fields.refuse(name, `must be at most ${maxKeyBytes} bytes long`);
     return bytes.length === 0 ? null : bytes;
   };
-  const [size, reverse] = [pageSizeIn(fields), fields.flag("reverse")];
+  const size = pageSizeIn(fields);
   const { items, commonPrefixes, next, revision } = await store.query(
     "list",
     {
@@ -87,8 +87,8 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
       prefix: part("prefix") ?? nothing,
       start: part("start"),
       end: part("end"),
-      after: keyInCursor(fields.text("cursor") ?? "", reverse, fields.refuse),
-      reverse,
+      after: cursorIn(fields),
+      reverse: fields.flag("reverse"),
       delimiter: part("delimiter") ?? nothing,
       limit: Math.max(1, size),
       keysOnly: fields.flag("keys_only"),
@@ -104,7 +104,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
     entries: items.map(entryOf),
     commonPrefixes: commonPrefixes.map(textFromUtf8),
     commonPrefixBytes: commonPrefixes.map((prefix) => prefix.slice()),
-    cursor: next === null ? null : encodeCursor(next, reverse),
+    cursor: next === null ? null : encodeCursor(next),
     revision,
   };
 }
@@ -119,6 +119,11 @@ export async function history(store: StoreClient, key: Bytes, options: HistoryOp
   await reserveResult(store, entriesBytes(items));
   const last = more ? items.at(-1) : undefined;
   return { revisions: items.map(keyRevisionOf), cursor: last ? String(last.modRevision) : null, revision };
+}
+
+function cursorIn(fields: Fields): Uint8Array | null {
+  const text = fields.text("cursor") ?? "";
+  return text === "" ? null : (decodeCursor(text) ?? fields.refuse("cursor", "must come from an earlier page"));
 }
 
 /** As for the first page of the client's list. */

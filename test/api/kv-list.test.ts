@@ -126,12 +126,10 @@ describe("a list", () => {
     expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["a"]);
   });
 
-  test("refuses a cursor of the other direction, and takes one of 0.7.0 in both", async () => {
+  test("returns the cursor that earlier releases return, which continues in either direction", async () => {
     const client = await filled("a", "b", "c");
     for (const reverse of [true, false]) {
-      const { cursor } = await list(client, `reverse=${reverse}&limit=2`);
-      const response = await client.get(`/v1/kv?reverse=${!reverse}&cursor=${cursor}`);
-      expect(await failure(response)).toMatchObject({ status: 400, code: "invalid_parameter" });
+      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe("AWI");
       expect(await listedKeys(client, `reverse=${reverse}&cursor=AWI`)).toEqual([reverse ? "a" : "c"]);
     }
   });

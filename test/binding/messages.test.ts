@@ -1,7 +1,6 @@
 /** Tests that errors of the binding are sentences with the names that the caller wrote. */
 
 import { expect, test, vi } from "vitest";
-import { encodeCursor } from "../../src/api/parameters.ts";
 import { grantLease, hold, renewWaiter } from "../../src/binding/coordination.ts";
 import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
@@ -32,10 +31,6 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
   [
     "The argument has an unknown field stale: use consistency, maxStalenessMs, node.",
     (store) => getMany(store, ["a"], any({ stale: true })),
-  ],
-  [
-    "cursor comes from a list with reverse. Pass the same reverse for each page.",
-    (store) => list(store, { cursor: encodeCursor(Uint8Array.of(97), true) }),
   ],
   ["keysOnly must be true or false.", (store) => list(store, any({ keysOnly: "x" }))],
   ["ttlMs can't be combined with keepLease.", (store) => put(store, "a", "1", { ttlMs: 1000, keepLease: true })],

@@ -1,6 +1,6 @@
 /** Tests that the first code that comes to mind gets errors that name its mistakes. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type Fetch, type RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
@@ -9,14 +9,21 @@ const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
 const raft = connect("http://localhost:8787", { fetch });
 
-test.each([true, false])("the cursor of a list with reverse: %s is refused in the other direction", async (reverse) => {
+test("a list warns if it gets the cursor of a reverse list without `reverse`, and of no other change of direction", async () => {
+  using warned = vi.spyOn(console, "warn").mockReturnValue();
   const orders = raft.collection("orders/", z.number(), { keyType: "number" });
   for (const id of [1, 2, 3]) await orders.put(id, id);
-  const { cursor } = await orders.list({ reverse, pageSize: 1 });
-  expect((await orders.list({ reverse, cursor })).entries.map(({ key }) => key)).toEqual([2, reverse ? 1 : 3]);
-  await expect(orders.list({ reverse: !reverse, cursor })).rejects.toThrow(
-    `invalid_parameter: cursor comes from a list ${reverse ? "with" : "without"} reverse`,
-  );
+  const secondPage = async (first: { reverse?: boolean }, second: { reverse?: boolean }) => {
+    const { cursor } = await orders.list({ ...first, pageSize: 2 });
+    return (await orders.list({ ...second, cursor })).entries.map(({ key }) => key);
+  };
+  expect(await secondPage({ reverse: true }, { reverse: true })).toEqual([1]);
+  expect(await secondPage({ reverse: true }, { reverse: false })).toEqual([3]);
+  expect(await secondPage({}, {})).toEqual([3]);
+  expect(await secondPage({}, { reverse: true })).toEqual([1]);
+  expect(warned).not.toHaveBeenCalled();
+  expect(await secondPage({ reverse: true }, {})).toEqual([3]);
+  expect(warned).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("Pass `reverse` for each page"));
 });
 
 const fieldsOf = (write: Promise<unknown>): Promise<unknown> =>

@@ -241,7 +241,7 @@ async function listKeys(wanted: GroupRequest): Promise<Response> {
     prefix: parameters.bound("prefix") ?? new Uint8Array(0),
     start: parameters.bound("start"),
     end: parameters.bound("end"),
-    after: keyBeforePage(parameters, reverse),
+    after: keyBeforePage(parameters),
     reverse,
     delimiter: parameters.bound("delimiter") ?? new Uint8Array(0),
     limit: pageLimit(parameters),
@@ -253,7 +253,7 @@ async function listKeys(wanted: GroupRequest): Promise<Response> {
   const body = {
     items: jsonList(items, (item) => itemJson(item, withMetadata), shownBytes),
     ...(query.delimiter.length > 0 && { common_prefixes: commonPrefixes.map(prefixJson) }),
-    cursor: next === null ? null : encodeCursor(next, reverse),
+    cursor: next === null ? null : encodeCursor(next),
     revision,
   };
   return jsonResponse(200, body, position);

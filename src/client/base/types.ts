@@ -180,7 +180,7 @@ export interface ListOptions extends ReadOptions {
   readonly pageSize?: number;
   /** Another name for `pageSize`. A loop continues past it, and logs a warning: use `maxEntries` for a total. */
   readonly limit?: number;
-  /** The `cursor` of the previous page. The call throws `invalid_parameter` if that page had another `reverse`. */
+  /** The `cursor` of the previous page. Pass the same `reverse` again, or the list turns back. */
   readonly cursor?: string | null;
   /**
    * Reads the store as it was at this revision. To get all pages from one state, pass the first page's `revision` with

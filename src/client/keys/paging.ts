@@ -6,7 +6,7 @@ import type { ListOptions } from "../base/types.ts";
 /** The store's limit. */
 export const maxPageSize = 1000;
 
-type Paging = Pick<ListOptions, "maxEntries" | "pageSize" | "limit" | "cursor" | "revision">;
+type Paging = Pick<ListOptions, "maxEntries" | "pageSize" | "limit" | "cursor" | "revision" | "reverse">;
 
 interface Page {
   readonly entries: readonly unknown[];
@@ -40,7 +40,10 @@ export function listing<Options extends Paging, Found extends Page>(
   const first = (async () => {
     options = optionsOf();
     checkPaging(options);
-    return await pageOf(options, read);
+    warnOfLostReverse(options);
+    const page = await pageOf(options, read);
+    noteDirection(page.cursor, options);
+    return page;
   })();
   return Object.assign(first, {
     async *[Symbol.asyncIterator]() {
@@ -87,5 +90,28 @@ function warnOfPassedLimit(limit: number): void {
   warn(
     `A loop over a list continues past \`limit: ${limit}\`, because \`limit\` is only the size of a page. ` +
       "Use `maxEntries` to end the loop there, or `pageSize` to read all entries.",
+  );
+}
+
+/**
+ * A cursor has no direction, because earlier releases must accept it, and programs turn back with it. So the client remembers the
+ * latest cursors of reverse lists. That finds the mistake in development, where one process reads both pages.
+ */
+const reverseCursors = new Set<string>();
+const maxReverseCursors = 32;
+
+function noteDirection(cursor: string | null, { reverse }: Paging): void {
+  if (cursor === null) return;
+  reverseCursors.delete(cursor);
+  if (reverse === true) reverseCursors.add(cursor);
+  const [oldest = ""] = reverseCursors;
+  if (reverseCursors.size > maxReverseCursors) reverseCursors.delete(oldest);
+}
+
+function warnOfLostReverse({ cursor, reverse }: Paging): void {
+  if (reverse !== undefined || !reverseCursors.has(cursor ?? "")) return;
+  warn(
+    "A list without `reverse` got the cursor of a reverse list, so it returns the keys of earlier pages again. " +
+      "Pass `reverse` for each page. To turn back on purpose, pass `reverse: false`.",
   );
 }

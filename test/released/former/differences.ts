@@ -115,10 +115,6 @@ export const differences: readonly Difference[] = [
     step: "A named field now keeps its own hidden data",
   },
   {
-    failure: /^test\/e2e\/readme\S+ > the examples of .* curl 'localhost:8787\/v1\/kv\?prefix=shop\/&limit=1':/,
-    step: "The cursor of a list now has its direction",
-  },
-  {
     failure:
       /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise|rise only after a whole export|no write that comes just before it)/,
     step: "always raises the target to a revision with 16 digits",
