@@ -14,7 +14,13 @@ export const guards: Readonly<Record<string, Guard>> = {
     moves,
     "by file",
   ],
-  "watch misses deletions": ["kv/watch/watch-hub", "!isResumed && isForeign", "false && isForeign", moves, "by bucket"],
+  "watch misses deletions": [
+    "kv/watch/watch-hub",
+    "isResumed ? undefined : firstOwn",
+    "true ? undefined : firstOwn",
+    moves,
+    "by bucket",
+  ],
   "export drops private keys": ["cli/raft-store", "companionPrefixes(Buffer.from(prefix))", "[]", moves, "to ndjson"],
   "import misplaces private keys": [
     "cli/commands/import",

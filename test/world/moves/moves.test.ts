@@ -179,6 +179,20 @@ test("a read at a revision of the source gets compacted, and one at a revision o
     expect(await target.getText("beta/a", { revision: own[0]!.revision })).toBe("1");
   }));
 
+test("a watch from a revision of the source can start again at `compact_revision`, and gets the restored keys", () =>
+  atSite(async (site) => {
+    const [source, target] = [await newGroup(site, "old"), await newGroup(site, "new")];
+    await target.put("beta/a", "1");
+    const states = await churn(source, "acme/", 8, new Random(1, "pages"));
+    for (const line of ways.bucket()) await site.raftctl(line);
+    await target.put("acme/end", "");
+    for (const { revision } of states.slice(0, -1)) {
+      const { facts } = await target.watch({ prefix: "acme/", from: revision + 1 }).catch((error) => error);
+      const resumed = await resume(target, "acme/", { revision: facts.compact_revision - 1, content: new Map() });
+      expect(resumed).toEqual(new Map([...states.at(-1)!.content, ["acme/end", ""]]));
+    }
+  }));
+
 test("an export counts its private keys on standard error, and can leave them out", () =>
   atSite(async (site, folder) => {
     const raft = await newGroup(site, "shop");
