@@ -37,6 +37,27 @@ export function isStoreRequest(request: Request): boolean {
   return /^\/live\/store\/(?:v[13]\/|(?:version|health|healthz|readyz|metrics)$)/.test(new URL(request.url).pathname);
 }
 
+/**
+ * Asks the store first, because a catch-all route of the application would drop its calls. If the store has no such path or parameter,
+ * it has done nothing, and the request goes to the application.
+ */
+export async function storeFirst(
+  request: Request,
+  application: (request: Request) => Response | Promise<Response>,
+  store: (request: Request) => Promise<Response>,
+): Promise<Response> {
+  const copy = request.clone();
+  const response = await store(request);
+  const refusal = [400, 404].includes(response.status) ? await response.clone().text() : "";
+  if (![noSuchPath, "Unknown parameter ", "This path takes no parameters."].some((text) => refusal.includes(text))) {
+    // The copy would otherwise keep each byte of a streamed body.
+    void copy.body?.cancel();
+    return response;
+  }
+  const own = await application(copy);
+  return own.status === 404 ? response : own;
+}
+
 /** The manual of 0.5.0 named these routes. */
 const documented: ReadonlySet<string> = new Set(["cron", "network", "store"]);
 

@@ -5,7 +5,7 @@ import { createApp, createdApps } from "../../app.ts";
 import { mountedPaths } from "../../mount.ts";
 import { controlPath, earlierPath } from "../control-path.ts";
 import { type Handlers, handlersOf, type Subject } from "../emulation.ts";
-import { applicationFirst, isStoreRequest } from "./earlier-routes.ts";
+import { applicationFirst, isStoreRequest, storeFirst } from "./earlier-routes.ts";
 
 /** Call it after the project's modules have run. */
 export function withLocalStore(exported: Subject["worker"]): Handlers {
@@ -24,8 +24,9 @@ export function withLocalStore(exported: Subject["worker"]): Handlers {
       if (base === undefined) return application(request);
       const serve = async (given: Request): Promise<Response> =>
         await app.fetch(enterMount(given, { path: `${base}store` }) ?? given, env, context);
-      return base === controlPath || isStoreRequest(request)
-        ? serve(request)
+      if (base === controlPath) return serve(request);
+      return isStoreRequest(request)
+        ? storeFirst(request, application, serve)
         : applicationFirst("store", request, application, serve);
     },
   };

@@ -156,10 +156,10 @@ test("beside a catch-all route, the exact control requests below /live/ reach th
     return await (await own.fetch(`/live/${path}`, { method, body })).text();
   };
   const pages = ["cron", "leader", "leader/ada", "messages/lobby", "mount?own", "store", "store/shoes", "scores"];
-  for (const path of pages) {
+  for (const path of [...pages, "store/v1/products", "store/v1/kv/a?own"]) {
     expect({ path, text: await send(`GET ${path}`) }).toEqual({ path, text: "own " });
   }
-  for (const path of ["cron?own", "cron/daily", "nodes/a", "nodes/a/b", "regions/weur"]) {
+  for (const path of ["cron?own", "cron/daily", "nodes/a", "nodes/a/b", "regions/weur", "store/v1/orders"]) {
     expect({ path, text: await send(`POST ${path} body`) }).toEqual({ path, text: "own body" });
   }
   for (const path of ["cron", "cron?cron=*", "cron?missing"]) {
@@ -167,6 +167,7 @@ test("beside a catch-all route, the exact control requests below /live/ reach th
   }
   expect(await send("POST regions/mars")).toContain("No node is in mars");
 
+  expect(await send("GET store/v1/kv/a?missing")).toContain("Unknown parameter missing");
   await send("PUT store/v1/kv/key value");
   const { id } = JSON.parse(await send("GET leader/default")) as { readonly id: string };
   await send(`POST nodes/default/${id} {"fault":"stopped"}`);
