@@ -17,7 +17,7 @@ const folder = mkdtempSync(join(tmpdir(), "durable-raft-screenshots-"));
 const browser = await launchBrowser();
 const cluster = await startLocalCluster({
   entry: "scripts/live/worker.ts",
-  objects: { PLAIN_OBJECT: "PlainObject" },
+  objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
   withConsole: true,
   statePath: join(folder, "state"),
 });

@@ -41,7 +41,7 @@ export class Stage {
     const token = randomUUID();
     const cluster = await startLocalCluster({
       entry: isNetwork ? "scripts/live/network-worker.ts" : "scripts/live/worker.ts",
-      objects: { PLAIN_OBJECT: "PlainObject" },
+      objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
       variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
       statePath: join(folder, "state"),
     });

@@ -1,6 +1,7 @@
 /** Bundles a project's Worker with the wrappers of `src/emulator`, which cause faults and delays. */
 
 import { resolve } from "node:path";
+import { localObjectBinding } from "../env.ts";
 import { defaultProfile } from "../settings/timing.ts";
 import { bundle } from "./bundle.ts";
 import { joinedLibrary } from "./joined-library.ts";
@@ -48,7 +49,7 @@ async function wrap(project: Project, emulation: Emulation): Promise<Project> {
   const stdin = { contents: entryOf(project, path, emulation), resolveDir: path, sourcefile: "local-cluster.js" };
   // The emulated network needs `AsyncLocalStorage`, which older compatibility dates have only by a flag.
   const compatibilityFlags = [...new Set([...(worker.compatibilityFlags ?? []), ...(network ? ["nodejs_als"] : [])])];
-  const objects = { ...worker.objects, PLAIN_OBJECT: plainClass };
+  const objects = { ...worker.objects, [localObjectBinding]: plainClass };
   return await compile(
     { ...project, worker: { ...worker, compatibilityFlags, objects } },
     { stdin, plugins: joinedLibrary() },

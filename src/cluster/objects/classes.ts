@@ -1,6 +1,6 @@
 /** Finds the replicated classes of a Worker by the names of their bindings. */
 
-import { type Env, isNamespace } from "../../env.ts";
+import { type Env, isNamespace, localObjectBinding } from "../../env.ts";
 import { ignoringLock, listBucket, putText } from "../base/bucket.ts";
 import { objectsFolder, Registry } from "./registry.ts";
 
@@ -24,7 +24,7 @@ const maxRelatives = 50;
 /** A binding does not show whether its class is replicated, so these include plain ones. */
 export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
   return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
-    isNamespace(binding) && name !== "RAFT_NODE" ? [[name, binding] as const] : [],
+    isNamespace(binding) && name !== "RAFT_NODE" && name !== localObjectBinding ? [[name, binding] as const] : [],
   );
 }
 

@@ -5,7 +5,7 @@ import { unauthorized } from "../../api/auth/caller.ts";
 import { errorResponse } from "../../api/respond.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { groupTarget } from "../../cluster/access/target.ts";
-import { type Env, isGroupName, readMembers } from "../../env.ts";
+import { type Env, isGroupName, localObjectBinding, readMembers } from "../../env.ts";
 import { mountedPaths } from "../../mount.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
@@ -21,7 +21,7 @@ import { regionDelays } from "./regions.ts";
 import { type Fault, stage } from "./stage.ts";
 
 export interface LiveEnv extends Env {
-  readonly PLAIN_OBJECT: DurableObjectNamespace;
+  readonly [localObjectBinding]: DurableObjectNamespace;
   /** Whether calls take as long as between the regions of the nodes. */
   readonly LIVE_REGIONS?: boolean;
 }
@@ -39,7 +39,7 @@ interface Call {
 export const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
   ["GET messages", messages],
   ["POST nodes", setFault],
-  ["PUT plain", ({ request, env }) => env.PLAIN_OBJECT.getByName("plain").fetch(request)],
+  ["PUT plain", ({ request, env }) => env[localObjectBinding].getByName("plain").fetch(request)],
   ["POST plain", togglePlainObject],
   ["GET mount", () => new Response([...mountedPaths][0] ?? "")],
   ["GET leader", findLeader],

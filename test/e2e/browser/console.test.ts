@@ -25,7 +25,7 @@ beforeAll(async () => {
   if (browserPath === undefined) return;
   cluster = await startTestCluster({
     entry: "scripts/live/worker.ts",
-    objects: { PLAIN_OBJECT: "PlainObject" },
+    objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
     withConsole: true,
   });
   browser = await chromium.launch({ executablePath: browserPath, args: ["--no-sandbox"] });
