@@ -187,8 +187,9 @@ test("a watch from a revision of the source can start again at `compact_revision
     for (const line of ways.bucket()) await site.raftctl(line);
     await target.put("acme/end", "");
     for (const { revision } of states.slice(0, -1)) {
-      const { facts } = await target.watch({ prefix: "acme/", from: revision + 1 }).catch((error) => error);
-      const resumed = await resume(target, "acme/", { revision: facts.compact_revision - 1, content: new Map() });
+      const refusal = await target.watch({ prefix: "acme/", from: revision + 1 }).catch((error: unknown) => error);
+      const first = Number((refusal as RaftError).facts["compact_revision"]);
+      const resumed = await resume(target, "acme/", { revision: first - 1, content: new Map() });
       expect(resumed).toEqual(new Map([...states.at(-1)!.content, ["acme/end", ""]]));
     }
   }));
