@@ -132,11 +132,11 @@ export class RaftClient {
   }
 
   /** With `keyType: "number"`, returns a typed collection whose keys are whole numbers, in numeric order. */
-  collection<Input, Output>(
+  collection<Input, Output, Id extends number = number>(
     prefix: string,
     schema: StandardSchema<Input, Output>,
     options: { readonly keyType: "number" },
-  ): Collection<Output, Input, number>;
+  ): Collection<Output, Input, Id>;
   /**
    * Returns the keys below a prefix as typed values, which a Standard Schema checks on each write and read. It makes no
    * request. See docs/build/collections.md.
@@ -147,7 +147,10 @@ export class RaftClient {
    *
    * @throws `invalid_parameter` if the prefix is empty, or `schema` is not a Standard Schema.
    */
-  collection<Input, Output>(
+  // A subclass that overrides only this signature must also match the first one. It does if the key type there is a type parameter,
+  // which the compiler ignores in overloads. A wrapper infers its parameters only if both have the same type parameters.
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- See above.
+  collection<Input, Output, _Id extends number = number>(
     prefix: string,
     schema: StandardSchema<Input, Output>,
     options?: { readonly keyType?: "string" },
