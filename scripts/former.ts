@@ -1,25 +1,27 @@
-/** `npm run former`: runs a release's tests of public surfaces, and the examples of its manual, against today's package. */
+/** `npm run former`: runs a release's tests of public surfaces and its manual's examples, and compiles its programs, with today's package. */
 
 import { execSync } from "node:child_process";
 import { mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { account } from "../test/released/former/account.ts";
+import { account, differencesOf } from "../test/released/former/account.ts";
 import { differences } from "../test/released/former/differences.ts";
 import { publicTests } from "../test/released/former/selection.ts";
 import { writeFormerTree } from "../test/released/former/tree.ts";
+import { compareTypes } from "../test/released/former/types.ts";
 import { releases } from "../test/released/nodes.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { createMemoryFolder } from "./lib/memory-folder.ts";
 import { runVitest } from "./lib/run-vitest.ts";
 import { formatTally } from "./lib/tally.ts";
+import type { Outcome } from "./lib/vitest-report.ts";
 
 const usage = `npm run former -- [--release COMMIT] [--built] [--keep] [WORDS]
   --release  the commit whose tests run, which must be in the clone's history; default ${releases.at(-1)}
   --built    use the package in dist, and do not build it first
   --keep     keep the folder with that release's tests and today's package
-  WORDS      only the test files with one of these texts in their paths`;
+  WORDS      only the test files with one of these texts in their paths. The word "types" selects the programs that are compiled`;
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
@@ -42,22 +44,29 @@ async function run(commit: string): Promise<void> {
   writeFormerTree(commit, folder);
 
   const files = publicTests(folder).filter((file) => words.length === 0 || words.some((word) => file.includes(word)));
-  if (files.length === 0) throw new Error(`No test of a public surface in ${commit} has such a path.`);
-  const variables = {
-    TMPDIR: process.env["TMPDIR"] ?? createMemoryFolder() ?? tmpdir(),
-    NODE_COMPILE_CACHE: join(folder, "compiled"),
-  };
-  const options = [`--maxWorkers=${availableParallelism()}`, ...files];
-  const { passed, failures } = await runVitest(options, { cwd: folder, variables });
+  const hasTypes = words.length === 0 || words.includes("types");
+  if (files.length === 0 && !hasTypes) throw new Error(`No test of a public surface in ${commit} has such a path.`);
+  const nothing = { passed: 0, failures: [] };
+  const types = hasTypes ? compareTypes(commit, join(folder, "types")) : nothing;
+  const tests = files.length > 0 ? await runTests(folder, files) : nothing;
 
   const steps = readFileSync(join(projectPath, "UPGRADING.md"), "utf8");
-  const { explained, open } = account(failures, differences, steps);
+  const failures = [...types.failures, ...tests.failures];
+  const { explained, open } = account(failures, differencesOf(commit, releases, differences), steps);
   for (const line of explained) console.log(`≠ ${line}`);
   for (const line of open) console.log(`✗ ${line}`);
   if (open.length > 0) console.log("Mend each ✗, or account for it in test/released/former/differences.ts.");
   console.log(
-    `${files.length} test files of ${commit} have run, and ${explained.length} differences are accounted for.`,
+    `${files.length} test files of ${commit} have run, ${types.passed} uses of its types compile, and ${explained.length} differences are accounted for.`,
   );
-  console.log(formatTally({ passed, failed: open.length }));
+  console.log(formatTally({ passed: tests.passed + types.passed, failed: open.length }));
   process.exitCode = open.length === 0 ? 0 : 1;
+}
+
+function runTests(folder: string, files: readonly string[]): Promise<Outcome> {
+  const variables = {
+    TMPDIR: process.env["TMPDIR"] ?? createMemoryFolder() ?? tmpdir(),
+    NODE_COMPILE_CACHE: join(folder, "compiled"),
+  };
+  return runVitest([`--maxWorkers=${availableParallelism()}`, ...files], { cwd: folder, variables });
 }

@@ -1,25 +1,28 @@
-/** The tests of earlier releases that fail on today's code, each with its reason. */
+/** The tests and programs of earlier releases that fail on today's code, each with its reason. */
 
-import type { Difference } from "./account.ts";
+import type { Difference, Differences } from "./account.ts";
 
-export const differences: readonly Difference[] = [
-  // Since 0.6.0.
+const changedIn060: readonly Difference[] = [
   {
     failure: /^test\/config\/with-store\S+ > (?:a Worker that is named after its mode|no binding of a preview)/,
+    conflict:
+      "`env.RAFT_NODE` is a namespace in 0.5.0 and a name since. The platform fills `env`, and a namespace there must name a Worker, whose data each copy would share",
     step: "`env.RAFT_NODE` is a name instead of a namespace",
   },
   {
-    failure: /^test\/api\/watch\/initial\S+ > a response for an EventSource (?:resumes|starts over|shows no replaced)/,
-    step: "`watchResponse` sends no event ids",
-  },
-  {
-    failure: /^test\/e2e\/tickets\S+ > .* resumes after a deploy: .*false to be true/,
+    failure:
+      /^test\/(?:api\/watch\/initial\S+ > a response for an EventSource (?:resumes|starts over|shows no replaced)|e2e\/tickets\S+ > .* resumes after a deploy: .*false to be true)/,
+    corrects: {
+      input: "a browser sends `watchResponse` an edited `Last-Event-ID`",
+      gave: "the names of keys that had been deleted",
+      wrongBecause: "a visitor may see only the current entries",
+    },
     step: "`watchResponse` sends no event ids",
   },
   {
     failure:
       /^test\/e2e\/(?:held-sockets\S+ > .* can't be sent .*'failed', 'failed'|turns\S+ > .* to include 'more than 1500000 bytes')/,
-    step: "that writes nothing can return 32 MiB",
+    unpromised: "that a limit stays as low: a call that writes nothing can return 32 MiB",
   },
   {
     failure: /^test\/e2e\/network\S+ > .*expected (?:undefined|\{ terms: \d+ \}) to match object \{ too_deep/,
@@ -33,37 +36,62 @@ export const differences: readonly Difference[] = [
     failure: /^test\/api\/open-streams\S+ .* The property "enter" is not defined/,
     unpromised: "a method of the internal class WaitQueue",
   },
+];
 
-  // Since 0.7.0.
-  ...[
-    /^test\/e2e\/lab\S+ > .* plays each story forwards .*expected 'This is a server/,
-    /^test\/e2e\/lab\S+ > .* replays a run from its address.* to match \/Write w1 committed at index 3/,
-    /^test\/e2e\/start\S+ > .* prints the address of the laboratory.*locator\.waitFor: Timeout/,
-  ].map((failure) => ({
-    failure,
-    unpromised: "the laboratory's sentences, and that it opens with logs instead of a lesson",
-  })),
+const changedIn070: readonly Difference[] = [
   ...[
     /^test\/api\/(?:slow\/)?txn\S+ > a transaction is refused as \{"then":\[\{"put":\{"key":"a","value":"x{100}/,
     /^test\/(?:binding|client)\/.*'too_large: (?:A value|`value`) must be at most/,
     /^test\/e2e\/binding\S+ > the binding put throws for what makes no sense, and changes nothing \(16\)/,
-  ].map((failure) => ({ failure, step: "A value above 1 MiB gets `too_large` instead of `invalid_body`" })),
+  ].map((failure) => ({
+    failure,
+    corrects: {
+      input: "a put of more than 1 MiB in a transaction, or through the binding",
+      gave: "`invalid_body`",
+      wrongBecause: "the manual names `too_large`, so a program that followed it missed the refusal",
+    },
+    step: "A value above 1 MiB gets `too_large` instead of `invalid_body`",
+  })),
   {
     failure: /expected 'text\/event-stream; charset=utf-8' to be 'text\/event-stream'/,
+    conflict: "a response has one `Content-Type`, and no request shows which of the two its sender compares it with",
     step: "have the type `text/event-stream; charset=utf-8`",
   },
   {
     failure: /collection-update\S+ > .*an element that is added twice is new the second time/,
+    corrects: {
+      input: "an update returns `[item, item]`, and the stored item has a field that the schema hides",
+      gave: "a second element without that field",
+      wrongBecause: "the same change of the stored JSON keeps it in both",
+    },
     step: "and so does an element that is added twice",
   },
   {
     failure:
       /^test\/backup\/\S+ > .*(?:stay at a restore with|rise only after a whole export of|with its idle group after a raise)/,
+    corrects: {
+      input: "a tenant is restored into a group that is in use, and has lower revisions than the source",
+      gave: "the target's next revisions",
+      wrongBecause: "the tenant's fencing tokens fell, and an old ETag could match",
+    },
     step: "A restore raises the revisions of a target in use before it writes",
   },
   {
-    failure: /^test\/e2e\/testing\S+ > an application keeps its paths below .* to be 'own '/,
-    step: "Test routes below `/live/store/v1/`",
+    failure: /^types\/(?:exports\/\S+ > a spy on \w+\.put|programs\.ts > export const (?:double|spy)\b).*'Blob'/,
+    conflict: "the value that a double of `put` infers either can be a `Blob`, as since 0.7.0, or can't",
+    step: "a test double or spy of `put` must also accept a `Blob`",
+  },
+  {
+    failure: /^types\/exports\/client\.ts > a spy on RaftClient\.collection: Target allows only 2/,
+    unpromised: "that no optional parameter is added",
+  },
+  {
+    failure: /^types\/exports\/client\.ts > .* watchResponse: Type '(?:number'|Collection<any, any, any>')/,
+    unpromised: "that no type parameter with a default is added",
+  },
+  {
+    failure: /^types\/exports\/.*: Index signature .* is missing in type 'GroupMarks'/,
+    unpromised: "that a status gains no marks",
   },
   {
     failure: /^test\/api\/(?:slow\/)?(?:lost-answers|walk)\S+ .*abandonRestores/,
@@ -75,7 +103,7 @@ export const differences: readonly Difference[] = [
   },
   {
     failure: /^test\/cli\/modes\S+ > restore --into a --yes runs with a warning/,
-    step: "`raftctl restore --yes` asks nothing",
+    unpromised: "the warning that a restore from the bucket does not use `--yes`",
   },
   {
     failure:
@@ -86,16 +114,43 @@ export const differences: readonly Difference[] = [
     failure: /^test\/e2e\/mount\S+ > the console works below the path: locator\.waitFor/,
     unpromised: "the console's tile of the cost, whose place the group has taken",
   },
+];
 
-  // Since 0.8.0.
+const changedIn080: readonly Difference[] = [
   {
-    failure: /^test\/e2e\/twins-callers\S+ > the refusal names .*: (?:a stream|a method of a returned target):/,
-    step: "only when all your Workers run 0.8.0",
+    failure:
+      /^test\/client\/collections\/collection-law\S+ > an update that (?:replaces a field by a copy|copies an object with one field over)/,
+    corrects: {
+      input:
+        "an update sets `bill` to `{ street: ship.street, city: ship.city }`, which reads exactly what `{ ...ship }` reads",
+      gave: "a `bill` without its hidden `vatId`, and with the hidden `doorCode` of `ship`",
+      wrongBecause: "it lost stored data, and copied data that the function never saw",
+    },
+    step: "A named field now keeps its own hidden data",
   },
   {
-    failure: /^test\/e2e\/held-sockets\S+ > .* can't be sent .*expected \[ 'failed', \{\} \]/,
-    step: "Pass functions and `RpcTarget`s in calls of a wrapped class",
+    failure:
+      /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise|rise only after a whole export|no write that comes just before it)/,
+    corrects: {
+      input:
+        "after a move, a client reads or resumes a watch at a revision of the source, which the target has issued too",
+      gave: "no keys, or the changes without a deletion",
+      wrongBecause: "the keys existed at that revision, and a watch misses no change",
+    },
+    step: "always raises the target to a revision with 16 digits",
   },
+  ...[
+    /^test\/e2e\/twins-callers\S+ > the refusal names .*: (?:a stream|a method of a returned target):/,
+    /^test\/e2e\/held-sockets\S+ > .* can't be sent .*expected \[ 'failed', \{\} \]/,
+  ].map((failure) => ({ failure, unpromised: "that a wrapped class keeps refusing functions, targets and streams" })),
+  ...[
+    /^test\/e2e\/lab\S+ > .* plays each story forwards .*expected 'This is a server/,
+    /^test\/e2e\/lab\S+ > .* replays a run from its address.* to match \/Write w1 committed at index 3/,
+    /^test\/e2e\/start\S+ > .* prints the address of the laboratory.*locator\.waitFor: Timeout/,
+  ].map((failure) => ({
+    failure,
+    unpromised: "the laboratory's sentences, and that it opens with logs instead of a lesson",
+  })),
   {
     failure: /^test\/cli\/partition-backups\S+ > after an interrupted restore in a new deployment/,
     unpromised: "that the bucket has the record of a restore. The group has it, and the test's fake group drops it",
@@ -106,22 +161,22 @@ export const differences: readonly Difference[] = [
   },
   {
     failure:
-      /^test\/client\/collections\/collection-law\S+ > .*(?:equals the change of the stored JSON for|keeps the hidden data without a warning|that the schema filters warns)/,
-    step: "and warns more often if elements have no `id`",
-  },
-  {
-    failure:
-      /^test\/client\/collections\/collection-law\S+ > an update that (?:replaces a field by a copy|copies an object with one field over)/,
-    step: "A named field now keeps its own hidden data",
-  },
-  {
-    failure:
-      /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise|rise only after a whole export|no write that comes just before it)/,
-    step: "always raises the target to a revision with 16 digits",
+      /^test\/client\/collections\/collection-law\S+ > .* that the schema filters warns, .* expected \[ …\(2\) \]/,
+    unpromised: "that an update logs no further warning",
   },
   ...[
     /^test\/e2e\/large-files\S+ > each refusal of a large value names the page/,
     /^test\/cli\/restore\/file-restore\S+ > nothing is written for large values: .*said: StringMatching/,
     /^test\/cli\/workers-kv\/sync\S+ > the refusal of a large value names the recipe/,
   ].map((failure) => ({ failure, unpromised: "the path of the manual's page that a message names" })),
+  ...[
+    /^types\/exports\/config\.ts > .*: Type '"0\.8"' is not assignable/,
+    /^test\/world\/object-backups\S+ > a Worker with only classes can raise .* to match \/The Worker reads the format 0\.5/,
+  ].map((failure) => ({ failure, unpromised: "that no format is added" })),
+  {
+    failure: /^types\/exports\/\S+ > a reader of KeyValueMachine\.tables: Source has \d+ element/,
+    unpromised: "the number of the store's tables",
+  },
 ];
+
+export const differences: Differences = { "9f29c3bf": changedIn060, e4259999: changedIn070, bcd86d5d: changedIn080 };

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { projectPath } from "../../support/source-tree.ts";
-import { account } from "./account.ts";
+import { account, differencesOf } from "./account.ts";
 import { differences } from "./differences.ts";
 import { followMoves, readSource } from "./moved-imports.ts";
 
@@ -21,16 +21,31 @@ test("a name that an entry point does not export is not taken from an internal m
 });
 
 test("a failure stays open if it has no reason, or if the upgrade steps do not name it", () => {
+  const corrects = { input: "1 + 1", gave: "3", wrongBecause: "the sum is 2" };
   const known = [
-    { failure: /^named/, step: "use the cure" },
-    { failure: /^unnamed/, step: "another cure" },
+    { failure: /^named/, corrects, step: "use the cure" },
+    { failure: /^unnamed/, corrects, step: "another cure" },
   ];
   const { explained, open } = account(["named", "unnamed", "new"], known, "If it fails, use\n  the cure.");
-  expect(explained).toEqual([expect.stringMatching(/^named/)]);
+  expect(explained).toEqual([expect.stringMatching(/^named.*1 \+ 1.*3.*the sum is 2/s)]);
   expect(open).toEqual([expect.stringMatching(/^unnamed/), "new"]);
 });
 
-test("the upgrade steps name each corrected result that fails a released test", () => {
+test("only a later change explains a failure, and an unreleased change that corrects nothing explains none", () => {
+  const [conflict, words] = [
+    { failure: /./, conflict: "one header", step: "" },
+    { failure: /./, unpromised: "words" },
+  ];
+  const all = { a: [conflict], b: [conflict, words] };
+  expect(differencesOf("a", ["a", "b"], all)).toEqual([conflict, words]);
+  expect(differencesOf("b", ["a", "b"], all)).toEqual([words]);
+});
+
+test("the upgrade steps name each change that fails a released test", () => {
   const steps = readFileSync(`${projectPath}/UPGRADING.md`, "utf8").replaceAll(/\s+/g, " ");
-  expect(differences.filter((one) => "step" in one && !steps.includes(one.step))).toEqual([]);
+  expect(
+    Object.values(differences)
+      .flat()
+      .filter((one) => "step" in one && !steps.includes(one.step)),
+  ).toEqual([]);
 });

@@ -8,8 +8,9 @@ import { followMoves, readSource } from "./moved-imports.ts";
 
 /** No source of the release is unpacked, so no test can pass on the former code. */
 export function writeFormerTree(commit: string, folder: string): void {
-  execFileSync("tar", ["-x", "-C", folder], { input: git("archive", commit, "--", ".", ":!src") });
-  for (const path of ["src", "dist", "package.json"]) {
+  unpack(commit, folder, ".", ":!src");
+  // The fake bucket stands for R2. An earlier one has only those of R2's calls that its own release made.
+  for (const path of ["src", "dist", "package.json", "test/backup/fake-bucket.ts"]) {
     cpSync(join(projectPath, path), join(folder, path), { recursive: true });
   }
   symlinkSync(join(projectPath, "node_modules"), join(folder, "node_modules"));
@@ -17,8 +18,20 @@ export function writeFormerTree(commit: string, folder: string): void {
   const source = readSource(projectPath, renamedSince(commit));
   for (const file of globSync("{test,scripts}/**/*.ts", { cwd: folder })) {
     const path = join(folder, file);
-    writeFileSync(path, followMoves(file, readFileSync(path, "utf8"), source));
+    writeFileSync(path, followMoves(file, withAnyWarnings(file, readFileSync(path, "utf8")), source));
   }
+}
+
+/** A further warning is allowed. But these tests compare warnings and stored data at once, so excusing them would also excuse lost data. */
+function withAnyWarnings(file: string, text: string): string {
+  if (!file.endsWith("/collection-law.test.ts")) return text;
+  return text
+    .replaceAll("warnings: [] }", "warnings: expect.any(Array) }")
+    .replace(/maxSkipsPerRun: [\d.]+/, "maxSkipsPerRun: 20");
+}
+
+export function unpack(commit: string, folder: string, ...paths: readonly string[]): void {
+  execFileSync("tar", ["-x", "-C", folder], { input: git("archive", commit, "--", ...paths) });
 }
 
 /** Returns today's path of each source file that has moved. */

@@ -63,7 +63,7 @@ function exportsOf(checker: Checker, module: Named, prefix: string): string[] {
 }
 
 /** False for private members, and for those that the language or the platform declares. */
-function isOffered({ name, declarations: [declaration] }: Named): boolean {
+export function isOffered({ name, declarations: [declaration] }: Named): boolean {
   if (/^(?:#|__)/.test(name) || declaration?.path.includes("/node_modules/") === true) return false;
   const node = declaration?.resolve() as { readonly modifiers?: readonly Node[] } | undefined;
   return node?.modifiers?.some(({ kind }) => kind === SyntaxKind.PrivateKeyword) !== true;
