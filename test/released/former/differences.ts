@@ -164,6 +164,10 @@ const changedIn080: readonly Difference[] = [
       /^test\/client\/collections\/collection-law\S+ > .* that the schema filters warns, .* expected \[ …\(2\) \]/,
     unpromised: "that an update logs no further warning",
   },
+  {
+    failure: /^test\/client\/collections\/collection-law\S+ > .* for renumbered ids, unless it warns/,
+    unpromised: "the warning for a reused `id`. The hidden data stays with the `id`, as the manual of 0.7.0 says",
+  },
   ...[
     /^test\/e2e\/large-files\S+ > each refusal of a large value names the page/,
     /^test\/cli\/restore\/file-restore\S+ > nothing is written for large values: .*said: StringMatching/,
