@@ -29,10 +29,6 @@ const changedIn060: readonly Difference[] = [
     unpromised: "the internal constant controlPath, at which the test's own Worker serves its counts",
   },
   {
-    failure: /^test\/start\S+ > a Worker that uses only the binding.* to deeply equal \[ 'src\/etcd'/,
-    unpromised: "the folders of the source",
-  },
-  {
     failure: /^test\/api\/open-streams\S+ .* The property "enter" is not defined/,
     unpromised: "a method of the internal class WaitQueue",
   },
@@ -154,6 +150,10 @@ const changedIn080: readonly Difference[] = [
   {
     failure: /^test\/cli\/partition-backups\S+ > after an interrupted restore in a new deployment/,
     unpromised: "that the bucket has the record of a restore. The group has it, and the test's fake group drops it",
+  },
+  {
+    failure: /^test\/start\S+ > a Worker that uses only the binding.* to deeply equal \[ 'src\/etcd'/,
+    unpromised: "the paths of the bundled modules. Here node_modules is a link, so those of `jose` begin elsewhere",
   },
   {
     failure: /^test\/client\/reference\S+ > the tables of each type/,
