@@ -140,6 +140,14 @@ const renumbering = {
   reuseId: inCard(({ id }, fresh) => ({ ...fresh, id })),
 };
 const copyField = (board: Any) => ({ ...board, live: board.pinned === null ? null : { ...board.pinned } });
+const intoEmptyField =
+  (copy: (board: Any, at: number) => Any): Change =>
+  (board, at) => ({ ...board, draft: copy(board, at) ?? null });
+const copiesIntoEmptyField = {
+  spreadField: intoEmptyField(({ pinned }) => (pinned === null ? null : { ...pinned })),
+  cloneField: intoEmptyField(({ pinned }) => structuredClone(pinned)),
+  spreadElement: intoEmptyField(({ open }, at) => (at < open.length ? { ...open[at] } : null)),
+};
 const literalOfSibling = ({ pinned, ...board }: Any) => {
   const { name, count, color, price } = pinned ?? {};
   return { ...board, pinned, live: pinned === null ? null : { name, count, color, price } };
@@ -220,6 +228,7 @@ describe.each(schemas.map(([name, schema, settle]) => ({ name, schema, settle })
 test.each<[string, Law]>([
   ["moves of objects with ids", { changes: { ...everyChange, ...throughFields }, hasIds: true, promise: "equal" }],
   ["a copy of a field with an id", { changes: { copyField }, hasIds: true, maxSteps: 1, promise: "equal" }],
+  ["a copy without an id into an empty field", { changes: copiesIntoEmptyField, maxSteps: 1, promise: "equal" }],
   [
     "an id that an object of another kind has had",
     { changes: { orderOfCard, clone: keepingNames.clone }, hasIds: true, promise: "equal" },
@@ -242,6 +251,7 @@ test.each<[string, Law]>([
     boardOf(z.array(zodCard)).extend({
       pinned: zodCard.nullable(),
       live: zodCard.nullable(),
+      draft: zodCard.nullish(),
       orders: z.array(z.object({ id: z.number(), cents: z.number() })),
     }),
   ),
