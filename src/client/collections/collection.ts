@@ -9,7 +9,7 @@ import { updatedJson } from "./collection-update.ts";
 import { hasCode, RaftError } from "../base/errors.ts";
 import type { CallOptions } from "../transport/http.ts";
 import type { InitialMessage } from "../watches/initial-watch.ts";
-import { idOf, keyOf } from "../base/key-id.ts";
+import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
 import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
@@ -221,6 +221,9 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       }
       return step.result;
     };
+    const schemaIn = (id: KeyId): StandardSchema => ({
+      "~standard": { validate: (value) => tx.order.check(id, () => this.schema["~standard"].validate(value)) },
+    });
     return {
       get: (key) => tx.track(tx.get(this.keys.stored(key)).then((entry) => this.read(entry))),
       list: async (options = {}) => {
@@ -234,14 +237,20 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       },
       put: (key, value, options = {}) =>
         tx.inOrder(this.keys.stored(key), async (id) => {
-          const json = await this.schemaOf(key).encode(value);
+          const json = await this.schemaOf(key, schemaIn(id)).encode(value);
           tx.writeNow(id, () => jsonDraftOf(keyOf(id), json, options));
         }),
       update: (key: own.CollectionKeyInput<Key>, modify: (value: never) => unknown, options: UpdatePutOptions = {}) => {
-        const update = (): Promise<Output> => {
+        const update = (id: KeyId): Promise<Output> => {
           checkArguments({ work: modify });
           const given = checked(options, updatePutOptions, true);
-          return this.updateWith(updateEntry, key, (value) => tx.order.during(() => modify(value)), given);
+          return this.updateWith(
+            updateEntry,
+            key,
+            (value) => tx.order.during(() => modify(value)),
+            given,
+            schemaIn(id),
+          );
         };
         return tx.inOrder(this.keys.stored(key), update, true);
       },
@@ -269,9 +278,10 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     key: own.CollectionKeyInput<Key>,
     modify: (value: never) => unknown,
     options: UpdateOptions,
+    standard = this.schema,
   ): Promise<Output> {
     checkArguments({ work: modify });
-    const schema = this.schemaOf(key);
+    const schema = this.schemaOf(key, standard);
     const report = (sentence: string): void => warnOfCollection(this.prefix, sentence);
     const json = await update(this.keys.stored(key), (entry) => updatedJson(schema, entry, modify, report), options);
     return (json === undefined ? undefined : await schema.decode(json)) as Output;
@@ -348,7 +358,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return (await Promise.all(reads)).flat();
   }
 
-  private schemaOf(key: own.CollectionKeyInput<Key>): KeySchema {
-    return new KeySchema(this.schema, this.keys.stored(key));
+  private schemaOf(key: own.CollectionKeyInput<Key>, standard = this.schema): KeySchema {
+    return new KeySchema(standard, this.keys.stored(key));
   }
 }

@@ -13,6 +13,8 @@ export class CallOrder {
   readonly #queues = new Map<KeyId, Queue>();
   /** The number of update functions that have begun and not ended. */
   #functions = 0;
+  /** The keys whose schema is checking a value. */
+  readonly #checked = new Set<KeyId>();
 
   /** The keys with calls that have not ended. */
   keys(): KeyId[] {
@@ -30,7 +32,10 @@ export class CallOrder {
     const end = earlier?.end.then(call, call) ?? call();
     const queue = { end, hasUpdate: isUpdate || earlier?.hasUpdate === true };
     this.#queues.set(id, queue);
-    return end.finally(() => this.#queues.get(id) === queue && this.#queues.delete(id));
+    const leave = (): void => void (this.#queues.get(id) === queue && this.#queues.delete(id));
+    // The promise of `finally` would settle later, and a deletion that is not awaited would then count as unfinished work.
+    end.then(leave, leave);
+    return end;
   }
 
   /**
@@ -41,16 +46,31 @@ export class CallOrder {
     return this.#functions > 0 && this.#queues.get(id)?.hasUpdate === true;
   }
 
+  /** The async check of a schema may read its own key, for example in a list. So no read waits for a key during its check. */
+  isChecking(id: KeyId): boolean {
+    return this.#checked.has(id);
+  }
+
   /** Runs the function of an update. */
   during(run: () => unknown): unknown {
-    const end = (): void => void (this.#functions -= 1);
-    let result: unknown;
     this.#functions += 1;
-    try {
-      return (result = run());
-    } finally {
-      if (result instanceof Promise) result.then(end, end);
-      else end();
-    }
+    return whenEnded(run, () => (this.#functions -= 1));
+  }
+
+  /** Runs the check of a schema, within the current call of its key. */
+  check<Result>(id: KeyId, run: () => Result): Result {
+    this.#checked.add(id);
+    return whenEnded(run, () => this.#checked.delete(id));
+  }
+}
+
+/** Calls `end` at once after a synchronous function, so that no other call can find it running. */
+function whenEnded<Result>(run: () => Result, end: () => unknown): Result {
+  let result: Result | undefined;
+  try {
+    return (result = run());
+  } finally {
+    if (result instanceof Promise) result.then(end, end);
+    else end();
   }
 }

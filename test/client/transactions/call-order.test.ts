@@ -115,3 +115,36 @@ test("an update that is called during the async function of another one waits fo
   });
   expect(await counts.get("a")).toBe(11);
 });
+
+test.each(["put", "update"] as const)("the async check of a schema can read the key of its own %s", async (kind) => {
+  const prefix = `checked ${kind}/`;
+  await raft.put(`${prefix}a`, "1");
+  const seen = await raft.transaction(async (tx) => {
+    const found = new Set<unknown>();
+    const schema = z.number().refine(async () => {
+      const listed = await tx.list({ prefix });
+      found.add(listed[0]?.json()).add(await tx.getJson(`${prefix}a`));
+      return true;
+    });
+    const typed = raft.collection(prefix, schema).in(tx);
+    await (kind === "put" ? typed.put("a", 2) : typed.update("a", () => 2));
+    return found;
+  });
+  expect([seen.has(1), await raft.getJson(`${prefix}a`)]).toEqual([true, 2]);
+});
+
+test("a write that is called during the async check of a schema waits for it", async () => {
+  const schema = z.number().refine(() => Promise.resolve(true));
+  const slow = raft.collection("slow/", schema);
+  await raft.transaction((tx) => Promise.all([slow.in(tx).put("a", 1), tx.increment("slow/a", 2)]));
+  expect(await slow.get("a")).toBe(3);
+});
+
+test("a collection's deletions take effect without being awaited, like those of the transaction", async () => {
+  const carts = raft.collection("carts/", z.number());
+  await Promise.all([carts.put("a", 1), carts.put("b", 2)]);
+  await raft.transaction(async (tx) => {
+    for (const { key } of await carts.in(tx).list()) void carts.in(tx).delete(key);
+  });
+  expect(await carts.list()).toMatchObject({ entries: [] });
+});
