@@ -97,3 +97,16 @@ test("the looks end with the write that has waited, and the group then gets no c
     expect([looks.count, deliveries.mock.calls.length]).toEqual([whileWaiting, 0]);
   });
 });
+
+test("a write that waits a minute for a lost majority makes less than half of the Free plan's 1,000 calls", () =>
+  inWorld(conditions, async (world) => {
+    const user = await begin(world);
+    served(await user.put());
+    world.fail(world.placeOf("default/n1"), "hanging");
+    world.fail(world.placeOf("default/n2"), "dark");
+    let calls = 0;
+    world.onCall = (from) => (calls += Number(!from.includes("/")));
+    const { status, ms } = await world.ask(user.client, "PUT", "kv/k?timeout=60s");
+    expect([status, ms > 59_000]).toEqual([503, true]);
+    expect(calls).toBeLessThan(500);
+  }));
