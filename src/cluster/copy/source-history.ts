@@ -4,6 +4,7 @@ import { minStoreBytes, readHistoryLimit, retentionOf } from "../../env.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import { keysWithPrefix, listQuery, rangeOperation } from "../../kv/operations.ts";
 import { fullAt, shortAt } from "../../protocol/calls.ts";
+import { tryQuery } from "../base/compat/unsupported.ts";
 import { ApiError } from "../base/errors.ts";
 import { reportGroup } from "../members/node-status.ts";
 import type { StoreClient } from "../store/store.ts";
@@ -11,6 +12,8 @@ import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } 
 
 /** The keys after so many count with the mean size of those before, so that the check fits into one request. */
 const maxMeasuredKeys = 20 * maxPageItems;
+/** The same for revisions. The later ones count by their numbers. */
+const maxCountedRevisions = 20 * maxPageItems;
 /** The rows of a key in the history, the index, the leases and the remembered result. */
 const rowBytes = 200;
 /** The state and the log each store a key, in pages of the database that are not full. */
@@ -51,9 +54,32 @@ export async function refuseLossOfSource(store: TimedStore, copy: Copy): Promise
   const retention = retentionOf(newest?.status.settings ?? {}) ?? readHistoryLimit(target.env);
   // Any two pages in a row that end by their size have more bytes than one may have.
   const pages = Math.ceil(keys / maxCopiedKeys + (2 * bytes) / maxPageBytes);
-  if (retention.kind === "revisions" && revision + pages - copy.revision > retention.revisions) {
+  if (retention.kind === "revisions" && (await exceeds(store, [copy.revision, revision], pages, retention.revisions))) {
     throw refusal(copy, `exceed the history of ${retention.revisions} revisions`, "keep_revisions");
   }
+}
+
+/**
+ * Whether the revisions after `first`, with those of the pages, are more than the history keeps. A restore from another group
+ * skips to a number of 16 digits. The compaction never counts a skip that is longer than the history, so this does not either.
+ */
+async function exceeds(
+  store: TimedStore,
+  [first, present]: readonly [number, number],
+  pages: number,
+  kept: number,
+): Promise<boolean> {
+  let count = present - first + pages;
+  for (let [last, read] = [first, 0]; count > kept && last < present && read < maxCountedRevisions;) {
+    const found = await tryQuery(store().ask, { kind: "times", first: last + 1, limit: maxPageItems });
+    if (found === null) break;
+    for (const { revision } of found.times.length > 0 ? found.times : [{ revision: present + 1 }]) {
+      const skipped = Math.min(revision - 1, present) - last;
+      if (skipped > kept) count -= skipped;
+      [last, read] = [revision, read + 1];
+    }
+  }
+  return count > kept;
 }
 
 /** `revision` is the present one. */

@@ -194,6 +194,38 @@ test("a watch from a revision of the source can start again at `compact_revision
     }
   }));
 
+test("after the restore of another group's whole file, the target's earlier revisions can still be read and exported", () =>
+  atSite(async (site, folder) => {
+    const [source, target] = [await newGroup(site, "old"), await newGroup(site, "new")];
+    await source.put("beta/a", "wrong");
+    const { revision } = await target.put("beta/a", "own");
+    await site.raftctl(`--group old backup ${folder}/f.ndjson`);
+    await site.raftctl(`restore ${folder}/f.ndjson --into new --yes`);
+    expect(await target.get("beta/missing", { revision })).toBeNull();
+    await site.raftctl(`--group new export ${folder}/own.ndjson --prefix beta/ --revision ${revision}`);
+    expect(readFileSync(`${folder}/own.ndjson`, "utf8")).toBe('{"key":"beta/a","value":"own"}\n');
+  }));
+
+test.each([
+  [6, "300 keys copied"],
+  [7, "keep_revisions"],
+])("a copy from before a move counts the %i later puts against the history, but no skipped revision", (puts, said) =>
+  atSite(async (site) => {
+    const [source, target] = [await newGroup(site, "old"), await newGroup(site, "new")];
+    await site.raftctl("group put new --keep-revisions 10");
+    await source.put("acme/a", "");
+    for (let part = 0; part < 3; part += 1) {
+      const success = Array.from({ length: 100 }, (_, at) => ({ put: { key: `beta/${part}/${at}`, value: "" } }));
+      await target.txn({ success });
+    }
+    const { revision } = await target.deleteMany({ prefix: "beta/" });
+    for (const line of ways.bucket()) await site.raftctl(line);
+    for (let at = 0; at < puts; at += 1) await target.put("other", "");
+    const line = `--group new cp --prefix --revision ${revision - 1} beta/ beta/`;
+    expect(await site.raftctl(line).catch(String)).toContain(said);
+  }),
+);
+
 test("an export counts its private keys on standard error, and can leave them out", () =>
   atSite(async (site, folder) => {
     const raft = await newGroup(site, "shop");
