@@ -10,7 +10,7 @@ export const usage = `Measures this project on this machine. All contestants tak
   npm run bench -- [--url URL] [--mix MIX] [--size BYTES] [--connections N] [--keys N] [--seconds N] [--rounds N]
   npm run bench -- --turns [--keys N] [--only TEXT] [--state FOLDER]
   npm run bench -- --groups [--scale N]
-  npm run bench -- --world [--only TEXT] [--map A|B|C] [--commit MS] [--no-keep-leader] [--trace] [--scale N]
+  npm run bench -- --world [--only TEXT] [--map A|B|C] [--commit MS] [--no-keep-leader] [--scale N] [--trace | --against COMMIT]
 
 By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
 
@@ -67,6 +67,7 @@ What users in several regions wait and pay, also while a region fails, in virtua
   --commit MS      how long a commit takes (15)
   --no-keep-leader without the setting keepLeader
   --trace          also prints the trips, runs or rows behind each figure
+  --against COMMIT prints each figure beside that of this commit, and fails if one is worse by more than a twentieth
   --scale N        a part of the runs, such as 0.2 for a trial (1)
 
 The CPU time of a new isolate up to its first response, beside 0.3.0. It needs Linux and the history of this repository:
@@ -105,6 +106,7 @@ export interface Options {
     readonly commitMs: number;
     readonly keepLeader: boolean;
     readonly trace: boolean;
+    readonly against: string | undefined;
   };
 }
 
@@ -129,6 +131,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       commit: { type: "string" },
       "no-keep-leader": { type: "boolean" },
       trace: { type: "boolean" },
+      against: { type: "string" },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
       rounds: { type: "string", default: "5" },
@@ -181,9 +184,13 @@ export function parseOptions(words: readonly string[], token: string): Options |
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
-  if (!world && (values.map ?? values.commit ?? values["no-keep-leader"] ?? values.trace) !== undefined) {
-    throw new Error("--map, --commit, --no-keep-leader and --trace need --world");
+  if (
+    !world &&
+    (values.map ?? values.commit ?? values["no-keep-leader"] ?? values.trace ?? values.against) !== undefined
+  ) {
+    throw new Error("--map, --commit, --no-keep-leader, --trace and --against need --world");
   }
+  if (values.trace && values.against !== undefined) throw new Error("choose one of --trace and --against");
   if (map !== "A" && map !== "B" && map !== "C") throw new Error(`--map takes A, B or C, not ${JSON.stringify(map)}`);
   const shares = parseMix(mix);
   if (shares === undefined) throw new Error(`--mix takes operations such as put=20,get=80, not ${JSON.stringify(mix)}`);
@@ -210,6 +217,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       commitMs: parseWithin("--commit", values.commit ?? "15", 1, 1000),
       keepLeader: values["no-keep-leader"] !== true,
       trace: values.trace === true,
+      against: values.against,
     },
   };
 }

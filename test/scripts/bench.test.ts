@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { readRatios, replaceTables } from "../../scripts/bench/documented.ts";
+import { compare } from "../../scripts/bench/figure-values.ts";
 import { parseOptions } from "../../scripts/bench/options.ts";
 import { buildPage } from "../../scripts/bench/page.ts";
 import { keyOf } from "../../scripts/bench/requests.ts";
@@ -56,8 +57,38 @@ describe("options", () => {
     ["--seconds", ""],
     ["--url", "localhost:8787"],
     ["--quick", "--all"],
+    ["--against", "HEAD"],
   ])("refuse %s %s", (...words) => {
     expect(() => parseOptions(words, "")).toThrow(/^(?:--|choose)/);
+  });
+});
+
+describe("beside an earlier commit", () => {
+  test.each([
+    ["ms", [100, 100], [105, 96], ""],
+    ["ms", [100, 100], [50, 106], "worse"],
+    ["ms", [100], [90], "better"],
+    ["ms", [100], [Infinity], "worse"],
+    ["ms", [0.1], [0.2], ""],
+    ["times", [0], [1], "worse"],
+    ["a second", [100], [90], "worse"],
+    ["a second", [100], [110], "better"],
+  ] as const)("%s that go from %j to %j get the verdict %j", (unit, former, now, verdict) => {
+    const lines = compare({ name: "a", unit }, { values: former }, { values: now });
+    expect(lines).toMatchObject([{ verdict }]);
+  });
+
+  test("each part of a figure has a verdict of its own", () => {
+    const [former, now] = [10, 20].map((rows) => ({ values: [1], parts: { put: [rows] } }));
+    expect(compare({ name: "a", unit: "rows" }, former!, now!)).toEqual([
+      { name: "a", former: "1 rows", now: "1 rows", verdict: "" },
+      { name: "put", former: "10 rows", now: "20 rows", verdict: "worse" },
+    ]);
+  });
+
+  test("a scene that the commit cannot play shows its error", () => {
+    const lines = compare({ name: "a", unit: "ms" }, "Error: 404", { values: [1] });
+    expect(lines).toMatchObject([{ former: "Error: 404", verdict: "not compared" }]);
   });
 });
 

@@ -17,6 +17,8 @@ export interface Measured {
   readonly values: readonly number[];
   /** The trips, commits or rows behind them. */
   readonly detail: string;
+  /** Further values in the same unit, by name. `--trace` prints them, and `--against` compares them. */
+  readonly parts?: Readonly<Record<string, readonly number[]>>;
   readonly trace?: readonly string[];
 }
 

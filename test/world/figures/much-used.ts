@@ -86,11 +86,13 @@ const rows: Figure = {
   measure: async ({ scale }) => {
     const counted = await countCalls(1, 20_000 * scale);
     const starts = callNames.map((name) => counted[name].start.read);
-    const trace = callNames.map((name) => {
-      const { first, second } = counted[name];
-      return `${name}: ${second.read} read, ${second.written} written; after a start ${first.read} and ${first.written}`;
-    });
-    return { values: [Math.min(...starts), Math.max(...starts)], detail: "--trace shows the rows of each call", trace };
+    const parts = Object.fromEntries(
+      callNames.map((name) => {
+        const { first, second } = counted[name];
+        return [`${name}: read, written, both after a start`, [second.read, second.written, first.read, first.written]];
+      }),
+    );
+    return { values: [Math.min(...starts), Math.max(...starts)], detail: "--trace shows the rows of each call", parts };
   },
 };
 

@@ -1,0 +1,29 @@
+/** Loads the figures of `npm run bench -- --world`. */
+
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { provideWorkerdModules } from "../../test/fuzz/workerd-modules.ts";
+import type { Figure } from "../../test/world/benchmark/scenes.ts";
+import type { MapName } from "../../test/world/map.ts";
+
+export async function loadFigures(map: MapName): Promise<readonly Figure[]> {
+  provideWorkerdModules();
+  // Not before, because these modules import what only workerd has.
+  const { latencies } = await import("../../test/world/benchmark/latencies.ts");
+  const { faults } = await import("../../test/world/benchmark/faults.ts");
+  const { costs } = await import("../../test/world/benchmark/costs.ts");
+  const { backups } = await import("../../test/world/benchmark/backups.ts");
+  const { partitions } = await import("../../test/world/benchmark/partitions.ts");
+  const { applications } = await import("../../test/world/benchmark/applications.ts");
+  // Their scenes have callers and faults in Europe.
+  const others = map === "C" ? [] : [...faults, ...costs, backups, partitions];
+  return [...latencies, ...applications, ...(await loadCalls()), ...others];
+}
+
+/** Each file of `test/world/figures` exports the `figures` of some calls of the client. */
+async function loadCalls(): Promise<readonly Figure[]> {
+  const folder = "../../test/world/figures";
+  const load = (file: string) => import(`${folder}/${file}`) as Promise<{ readonly figures: readonly Figure[] }>;
+  const lists = await Promise.all(readdirSync(join(import.meta.dirname, folder)).map(load));
+  return lists.flatMap(({ figures }) => figures);
+}

@@ -1,0 +1,40 @@
+/** Writes a folder with the source of an earlier commit, and with today's scenes and meter. */
+
+import { execFileSync } from "node:child_process";
+import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { followMoves, readSource, type Source } from "../../test/released/former/moved-imports.ts";
+import { projectPath } from "../../test/support/source-tree.ts";
+
+/** The meter includes two modules of the product: the platform's prices and the rules of its network. */
+const harness = [
+  "package.json",
+  "scripts/bench",
+  "test",
+  "docs/examples",
+  "src/support/prices.ts",
+  "src/emulator/network/rules.ts",
+];
+
+export function writeReleaseTree(commit: string, folder: string): void {
+  const input = execFileSync("git", ["archive", commit, "--", "src"], { cwd: projectPath, maxBuffer: Infinity });
+  execFileSync("tar", ["-x", "-C", folder], { input });
+  for (const path of harness) cpSync(join(projectPath, path), join(folder, path), { recursive: true });
+  symlinkSync(join(projectPath, "node_modules"), join(folder, "node_modules"));
+
+  const source = withNewNames(readSource(folder, new Map()));
+  for (const file of globSync("test/**/*.ts", { cwd: folder })) {
+    const path = join(folder, file);
+    writeFileSync(path, followMoves(file, readFileSync(path, "utf8"), source));
+  }
+  symlinkSync(join(projectPath, "src"), join(folder, "today"));
+}
+
+/** The simulated platform also serves features that the commit lacks. It takes only their names from today's source. */
+function withNewNames(source: Source): Source {
+  const known = new Set([...source.exports.values()].flatMap((names) => [...names]));
+  const added = [...readSource(projectPath, new Map()).exports].map(
+    ([path, names]) => [path.replace("src", "today"), new Set([...names].filter((name) => !known.has(name)))] as const,
+  );
+  return { ...source, exports: new Map([...source.exports, ...added]) };
+}
