@@ -90,6 +90,10 @@ const changedIn070: readonly Difference[] = [
     unpromised: "that a status gains no marks",
   },
   {
+    failure: /^test\/replicated\/machine\/class-machine\S+ > each command of a batch .* DataView constructor/,
+    unpromised: "that the internal function decodeResult has one parameter. The test passes it to `map`",
+  },
+  {
     failure: /^test\/api\/(?:slow\/)?(?:lost-answers|walk)\S+ .*abandonRestores/,
     unpromised: "that no route is added",
   },
