@@ -67,7 +67,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     moves,
     "source has changed",
   ],
-  "repetition guesses": ["backup/restore/plan", "stopped === 0 || (await", "false && (await", rollbacks, "for weeks"],
+  "repetition guesses": ["backup/restore/plan", "if (hasLaterWrites)", "if (false)", rollbacks, "for weeks"],
   "refused restore decides later": [
     "backup/restore/progress",
     "?.mayHaveEffect !== false",
