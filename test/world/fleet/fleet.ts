@@ -138,7 +138,7 @@ export class Fleet extends RoomsWorld {
   }
 
   withRegistry<Result>(work: (registry: Registry) => Promise<Result>): Promise<Result> {
-    return this.request("in", (env) => work(Registry.of(this.bucket, env.ROOM as never)));
+    return this.request("in", (env) => work(Registry.of(this.bucket, env.SAFE_ROOM as never)));
   }
 
   private async visit(room: Room, version: Version, restarts: boolean): Promise<void> {
@@ -174,7 +174,7 @@ export class Fleet extends RoomsWorld {
   }
 }
 
-const moving = (env: RoomsEnv) => replicas(env.ROOM, env).movingFrom(env.OLD_ROOM);
+const moving = (env: RoomsEnv) => replicas(env.SAFE_ROOM, env).movingFrom(env.OLD_ROOM);
 
 export async function inLanes(rooms: readonly Room[], work: (room: Room) => Promise<void>): Promise<void> {
   const waiting = rooms.values();

@@ -12,7 +12,8 @@ import { World } from "../world.ts";
 import { hosting, PlainNamespace } from "./plain-objects.ts";
 import { PlainRoom } from "./room.ts";
 
-class OldRoom extends movable(PlainRoom, { to: "ROOM" }) {}
+// `movable` marks its target's name for the whole process, which other test files share. So no other test has a binding of this name.
+class OldRoom extends movable(PlainRoom, { to: "SAFE_ROOM" }) {}
 class SafeRoom extends replicate(PlainRoom) {}
 
 /** `plain` is the Worker without the library, `in` has `movable` and `movingFrom`, and `back` adds `RAFT_MOVE_BACK`. */
@@ -20,7 +21,7 @@ export type Version = "plain" | "in" | "back";
 
 export interface RoomsEnv extends Env {
   readonly OLD_ROOM: DurableObjectNamespace<OldRoom>;
-  readonly ROOM: DurableObjectNamespace<SafeRoom>;
+  readonly SAFE_ROOM: DurableObjectNamespace<SafeRoom>;
 }
 
 /** Assumed, for any call of R2 from any place. */
@@ -40,7 +41,7 @@ export class RoomsWorld extends World {
   private evictedMs = 0;
 
   constructor(seed: number) {
-    const vars = { RAFT_BACKUP_PLAN: { classes: ["ROOM"] } };
+    const vars = { RAFT_BACKUP_PLAN: { classes: ["SAFE_ROOM"] } };
     super({ seed, map: "A", commitMs: 15, keepLeader: true, nodeClass: SafeRoom as never, vars });
     this.variables["RAFT_BACKUPS"] = fakeBucket((method) => {
       const { timeline } = this;
@@ -107,7 +108,7 @@ export class RoomsWorld extends World {
   }
 
   private envWith(from: string, version: Version): RoomsEnv {
-    const { RAFT_NODE: ROOM, ...vars } = this.envOf(from);
+    const { RAFT_NODE: SAFE_ROOM, ...vars } = this.envOf(from);
     const OLD_ROOM = new PlainNamespace(async (id, body) => {
       const callee = this.object(this.plainObjectOf(String(id)));
       this.plainIds.set(callee.name, id);
@@ -115,8 +116,8 @@ export class RoomsWorld extends World {
       if (this.repeatsCalls) await exchange(this.runtime, call);
       return await exchange(this.runtime, call);
     });
-    const direction = version === "back" && { RAFT_MOVE_BACK: ["ROOM"] };
-    return { ...vars, ...direction, ROOM, OLD_ROOM } as unknown as RoomsEnv;
+    const direction = version === "back" && { RAFT_MOVE_BACK: ["SAFE_ROOM"] };
+    return { ...vars, ...direction, SAFE_ROOM, OLD_ROOM } as unknown as RoomsEnv;
   }
 
   private evictIdle(): void {

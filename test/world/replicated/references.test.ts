@@ -12,7 +12,7 @@ interface RoomStub extends Pick<PlainRoom, "sayEach" | "content"> {
   pen(): Promise<Pen>;
 }
 
-const stubOf = (env: RoomsEnv, { id }: Room): RoomStub => replicas(env.ROOM, env).movingFrom(env.OLD_ROOM).get(id);
+const stubOf = (env: RoomsEnv, { id }: Room): RoomStub => replicas(env.SAFE_ROOM, env).movingFrom(env.OLD_ROOM).get(id);
 
 async function replicatedRoom(fleet: Fleet): Promise<Room> {
   await fleet.populate(1);
