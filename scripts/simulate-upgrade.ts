@@ -27,7 +27,7 @@ if (values.help) {
 
 // Only now, as these modules import what Node has not.
 provideWorkerdModules();
-const { loadRelease, releases } = await import("../test/released/nodes.ts");
+const { lastOfPreviousFormat, loadRelease, releases } = await import("../test/released/nodes.ts");
 const { upgrade } = await import("../test/released/upgrade-run.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -43,7 +43,7 @@ for (const commit of commits) {
     const result = await upgrade(seed, released, {
       manyKeys: 2000,
       listener: values.trace ? note : undefined,
-      raisesFormat: commit === releases.at(-1),
+      raisesFormat: commit === lastOfPreviousFormat,
     });
     requests += result.requests;
     snapshots += result.snapshots;

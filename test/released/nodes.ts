@@ -14,9 +14,21 @@ import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
-export const releases = ["1d6e049", "75fb1e0", "05641c9", "d354855a", "9f29c3bf", "e4259999", "bcd86d5d"] as const;
+export const releases = [
+  "1d6e049",
+  "75fb1e0",
+  "05641c9",
+  "d354855a",
+  "9f29c3bf",
+  "e4259999",
+  "bcd86d5d",
+  "12ab63c8",
+] as const;
 
 export type Commit = (typeof releases)[number];
+
+/** The newest release that does not know the newest format. */
+export const lastOfPreviousFormat: Commit = "bcd86d5d";
 
 /** The exports of a released Worker. They have another origin, but the same methods as today's. */
 export interface Release {
@@ -39,7 +51,7 @@ export async function loadReplicated(commit: Exclude<Commit, "1d6e049"> = "75fb1
   return (await load(`${commit}-replicated`)) as Awaited<ReturnType<typeof loadReplicated>>;
 }
 
-export async function loadClient(commit: "9f29c3bf" | "e4259999" | "bcd86d5d"): Promise<typeof Client> {
+export async function loadClient(commit: "9f29c3bf" | "e4259999" | "bcd86d5d" | "12ab63c8"): Promise<typeof Client> {
   return (await load(`${commit}-client`)) as typeof Client;
 }
 

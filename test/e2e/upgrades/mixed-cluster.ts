@@ -25,6 +25,7 @@ const formatOf: Readonly<Record<string, Format>> = {
   "9f29c3bf": "0.5",
   e4259999: "0.5",
   bcd86d5d: "0.5",
+  "12ab63c8": "0.8",
 };
 
 export class MixedNode {

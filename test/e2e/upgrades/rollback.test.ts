@@ -106,6 +106,7 @@ test.each([
   ["7-rollback", "bcd86d5d", { RAFT_FORMAT: "0.5" }],
   ["8-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
   ["9-upgrade", undefined, { RAFT_FORMAT: "0.8" }],
+  ["a-rollback", "12ab63c8", { RAFT_FORMAT: "0.8" }],
 ])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
   // A relative entry is bundled only once, however often it is deployed.
   const [statePath, entry] = [join(folder, "state"), relative(projectPath, writeApplication(commit, folder))];

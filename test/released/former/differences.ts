@@ -187,4 +187,11 @@ const changedIn080: readonly Difference[] = [
   },
 ];
 
-export const differences: Differences = { "9f29c3bf": changedIn060, e4259999: changedIn070, bcd86d5d: changedIn080 };
+const changedIn090: readonly Difference[] = [];
+
+export const differences: Differences = {
+  "9f29c3bf": changedIn060,
+  e4259999: changedIn070,
+  bcd86d5d: changedIn080,
+  "12ab63c8": changedIn090,
+};
