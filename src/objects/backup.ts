@@ -1,7 +1,7 @@
 /** Backs up one replicated object. */
 
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
-import { ignoringLock, isLocked } from "../cluster/base/bucket.ts";
+import { deleteUnlocked, ignoringLock, isLocked } from "../cluster/base/bucket.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
@@ -97,7 +97,7 @@ async function list(
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
   await registry.register({ group: target.group, name, ...id, state: "present", lastBackup, round });
   // A restore is about to read one of the others. Locked backups expire after their lock.
-  if (reason !== "before_restore") await deleteExpired(registry, target).catch(ignoringLock);
+  if (reason !== "before_restore") await deleteExpired(registry, target);
 }
 
 /**
@@ -121,5 +121,6 @@ async function begin({ registry, target }: BackupJob, before: BackupStanding, do
 async function deleteExpired(registry: Registry, { env, group }: Target): Promise<void> {
   const horizonMs = Date.now() - readBackupPlan(env).keepDays * dayMs;
   const old = (await registry.backups(group, maxExpired)).filter(({ timeMs }) => timeMs <= horizonMs);
-  await registry.delete(old.slice(1).map((backup) => registry.backupKey(group, backup)));
+  const keys = old.slice(1).map((backup) => registry.backupKey(group, backup));
+  await deleteUnlocked(registry.bucket, keys.toReversed());
 }

@@ -22,8 +22,11 @@ const reportEveryMs = 20_000;
 const abandonedMs = 90_000;
 /** The export of a larger object holds several parts of 5 MiB, so these take turns. */
 const largeBytes = 2_000_000;
-/** Each trigger looks for lost backups in one page of the list, and stops after so many that are still there. */
-const [pageEntries, maxIntact] = [1000, 8];
+/**
+ * Each trigger looks for lost backups in one page of each list, and stops after so many that are still there. Each of those costs
+ * a subrequest, so the classes share that number.
+ */
+const [pageEntries, maxIntact] = [1000, 100];
 
 /**
  * What a trigger leaves undone stays in the bucket, and the next one begins with it. Throws an `Error` if a backup has failed, so that
@@ -38,7 +41,8 @@ export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<
   if (missing !== null) throw new Error(`the backups of ${classes.join(", ")} need ${missing}`);
   const bound = boundClasses(env).filter(({ name }) => classes.includes(name));
   const runs: ClassRun[] = [];
-  for (const run of bound.map((one) => new ClassRun(one))) if (await run.open()) runs.push(run);
+  const intactShare = Math.ceil(maxIntact / bound.length);
+  for (const run of bound.map((one) => new ClassRun(one))) if (await run.open(intactShare)) runs.push(run);
   const admit = oneLargeAtATime();
   const waiting = new Set(runs);
   const work = async (lane: number): Promise<void> => {
@@ -100,7 +104,7 @@ class ClassRun {
   }
 
   /** Returns false if an earlier trigger is still at work. */
-  async open(): Promise<boolean> {
+  async open(intactShare: number): Promise<boolean> {
     const { registry } = this.found;
     const last = await registry.lastRun();
     if (last?.hasEnded === false && Date.now() - last.timeMs < abandonedMs) return false;
@@ -109,7 +113,7 @@ class ClassRun {
     this.meetsLock = failures.some(({ reason }) => isLocked(reason));
     [this.checkedTo, this.publishedAs] = [last?.checkedTo, last?.publishedAs];
     await this.load();
-    if (this.cursor === undefined) await this.findLost();
+    await this.findLost(intactShare);
     this.reportedMs = Date.now();
     if (this.changed.size + this.retries.size > 0) await this.publish();
     return true;
@@ -147,20 +151,22 @@ class ClassRun {
     this.publishedAs = name;
   }
 
-  /** Adds the objects whose last backup is gone, although they sent no notice. A lifecycle rule deletes the oldest files first. */
-  private async findLost(): Promise<void> {
+  /** Adds the objects whose last backup is gone, although they sent no notice. The next trigger continues where this one stops. */
+  private async findLost(intactShare: number): Promise<void> {
     const { registry } = this.found;
     const page = await registry.entries(pageEntries, "", this.checkedTo);
-    this.checkedTo = page.length === pageEntries ? page.at(-1)?.[0] : undefined;
-    const entries = page
-      .map(([, entry]) => entry)
-      .filter(({ group, state }) => state === "present" && !this.changed.has(group) && !this.retries.has(group))
-      .toSorted((one, other) => (one.lastBackup?.timeMs ?? 0) - (other.lastBackup?.timeMs ?? 0));
     let intact = 0;
-    for (const entry of entries) {
-      if (!(await registry.hasLastBackup(entry))) this.changed.set(entry.group, []);
-      else if ((intact += 1) === maxIntact) return;
+    for (const [position, entry] of page) {
+      if (intact === intactShare) return;
+      this.checkedTo = position;
+      const { group, state, lastBackup } = entry;
+      // A new object has no backup yet, and its notice may be on a later page.
+      const mayBeNew = lastBackup === undefined && this.cursor !== undefined;
+      if (state !== "present" || mayBeNew || this.changed.has(group) || this.retries.has(group)) continue;
+      if (await registry.hasLastBackup(entry)) intact += 1;
+      else this.changed.set(group, []);
     }
+    if (page.length < pageEntries) this.checkedTo = undefined;
   }
 
   private async load(): Promise<void> {

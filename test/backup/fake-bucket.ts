@@ -18,11 +18,13 @@ interface Rule {
 /** `before`: the call fails without an effect. `after`: it takes effect, and its response is lost. */
 export type Failure = { readonly when: "before" | "after"; readonly message: string } | undefined;
 
-/** R2 docs, "Error codes". The runtime throws the last one for a failed response without R2's error header. */
+/** R2 docs, "Error codes". The runtime throws the one with the code 0 for a failed response without R2's error header. */
 export const temporaryErrors = [
   "We encountered an internal error. Please try again. (10001)",
   "Service is temporarily unavailable. (10043)",
   "Unspecified error (0)",
+  "Client disconnected before request completed. (10054)",
+  "Provided checksum does not match the uploaded content. (10037)",
 ] as const;
 
 const minPartBytes = 5 * 1024 * 1024;
@@ -34,6 +36,12 @@ export class FakeBucket {
   lifecycle: readonly Rule[] = [];
   /** Decides whether a call fails. */
   failure: (method: string, key: string) => Failure = () => undefined;
+  /** Decides how long a call is on its way. */
+  delayMs: (method: string, key: string) => number = () => 0;
+  /** Decides how many keys a page of a list has at most. R2 may return fewer than its limit. */
+  pageKeys: () => number = () => Infinity;
+  /** Whether a deletion that a lock refuses still deletes its unlocked keys. R2 does not document it. */
+  deletesUnlocked = false;
   /** R2 takes one write a second to a key. Tests whose clock stands still leave this at 0. */
   writeIntervalMs = 0;
   readonly binding: R2Bucket;
@@ -53,11 +61,7 @@ export class FakeBucket {
       put: (key: string, value: Uint8Array | string | null, options: R2PutOptions = {}) =>
         this.call("put", key, () => this.put(key, value ?? "", options)),
       list: (options: R2ListOptions = {}) => this.call("list", options.prefix ?? "", () => this.list(options)),
-      delete: (keys: string | string[]) =>
-        this.call("delete", String(keys), () => {
-          for (const key of [keys].flat()) this.requireUnlocked("delete", key);
-          for (const key of [keys].flat()) this.remove(key);
-        }),
+      delete: (keys: string | string[]) => this.call("delete", String(keys), () => this.delete([keys].flat())),
       createMultipartUpload: (key: string, options: R2MultipartOptions = {}) =>
         this.call("createMultipartUpload", key, () => this.beginUpload(key, options)),
     };
@@ -74,6 +78,11 @@ export class FakeBucket {
     for (const key of this.keys) if (keys.test(key) && !this.isLocked(key)) this.remove(key);
   }
 
+  /** A tool has cut a file short and dropped its metadata, before any lock began. */
+  damage(key: string): void {
+    this.store(key, this.objects.get(key)!.bytes.slice(0, 5), {});
+  }
+
   /** The operator binds a new bucket, which has no keys, no rules and no open uploads. */
   replace(): void {
     this.objects.clear();
@@ -83,6 +92,8 @@ export class FakeBucket {
 
   private async call<Result>(method: string, key: string, work: () => Result): Promise<Result> {
     if (this.before) await this.before(method, key);
+    const delayMs = this.delayMs(method, key);
+    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     this.expire();
     const failure = this.failure(method, key);
     if (failure === undefined) return work();
@@ -105,17 +116,28 @@ export class FakeBucket {
     if (etagDoesNotMatch === "*" && former !== undefined) return null;
     if (etagMatches !== undefined && etagMatches !== former?.etag) return null;
     const bytes = new Uint8Array(typeof value === "string" ? new TextEncoder().encode(value) : value);
-    if (former === undefined) this.sorted.splice(this.positionOf(key), 0, key);
+    this.store(key, bytes, customMetadata);
+    return this.describe(key);
+  }
+
+  private store(key: string, bytes: Stored["bytes"], customMetadata: Stored["customMetadata"]): void {
+    if (!this.objects.has(key)) this.sorted.splice(this.positionOf(key), 0, key);
     this.writes += 1;
     this.objects.set(key, { bytes, customMetadata, uploaded: new Date(Date.now()), etag: String(this.writes) });
-    return this.describe(key);
+  }
+
+  private delete(keys: readonly string[]): void {
+    if (!this.deletesUnlocked) for (const key of keys) this.requireUnlocked("delete", key);
+    for (const key of keys) if (!this.isLocked(key)) this.remove(key);
+    for (const key of keys) this.requireUnlocked("delete", key);
   }
 
   private list({ prefix = "", limit = Infinity, startAfter = "", cursor = startAfter }: R2ListOptions): object {
     const below = this.sorted.slice(this.positionOf(prefix), this.positionOf(`${prefix}\uFFFF`));
     const keys = below.filter((key) => key > cursor);
-    const objects = keys.slice(0, limit).map((key) => this.describe(key));
-    return { truncated: keys.length > limit, cursor: keys[limit - 1], objects };
+    const page = keys.slice(0, Math.min(limit, this.pageKeys()));
+    const objects = page.map((key) => this.describe(key));
+    return { truncated: keys.length > page.length, cursor: page.at(-1) ?? cursor, objects };
   }
 
   private beginUpload(key: string, options: R2MultipartOptions): object {
@@ -154,7 +176,7 @@ export class FakeBucket {
   }
 
   /** Endless for a missing key. */
-  private ageMs(key: string): number {
+  ageMs(key: string): number {
     return Date.now() - (this.objects.get(key)?.uploaded.getTime() ?? -Infinity);
   }
 

@@ -18,7 +18,15 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import { bucketAttempts, bucketFailed, callBucket, ignoringLock, listBucket } from "../../cluster/base/bucket.ts";
+import {
+  bucketAttempts,
+  bucketFailed,
+  callBucket,
+  deleteUnlocked,
+  ignoringLock,
+  listBucket,
+  putText,
+} from "../../cluster/base/bucket.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";
@@ -297,9 +305,9 @@ export class Archive {
 
   /** Returns false if a lock keeps the former ones. */
   async putSetup(id: string, setup: GroupSetup): Promise<boolean> {
-    const [name, text] = [`${this.folder}${id}/settings.json`, JSON.stringify(setup)];
     const saved = await this.setup(id).catch(ignoring("invalid_body"));
-    return text === JSON.stringify(saved) || Boolean(await this.put(name, text).catch(ignoringLock));
+    if (JSON.stringify(setup) === JSON.stringify(saved)) return true;
+    return (await this.putJson(`${id}/settings.json`, setup).then(() => true, ignoringLock)) ?? false;
   }
 
   /** Identifies the state of the group whose keys last matched those of a backup. Null if there was no comparison. */
@@ -308,7 +316,7 @@ export class Archive {
   }
 
   async putMatched(id: string, mark: string): Promise<void> {
-    await this.put(`${this.folder}${id}/matched.json`, JSON.stringify(mark));
+    await this.putJson(`${id}/matched.json`, mark);
   }
 
   /** Whether a later group of this name is known not to continue the backup. A backup that has grown since is not lost. */
@@ -318,7 +326,7 @@ export class Archive {
 
   async markLost(backup: Backup): Promise<void> {
     if (await this.isMarkedLost(backup)) return;
-    await this.put(`${this.folder}${backup.id}/lost.json`, JSON.stringify(lastOf(backup).revision));
+    await this.putJson(`${backup.id}/lost.json`, lastOf(backup).revision);
   }
 
   /** The progress of a restore. Null for a new one. */
@@ -327,7 +335,7 @@ export class Archive {
   }
 
   async putRestored(name: string, restored: Restored): Promise<void> {
-    await this.put(`${this.folder}restores/${name}.json`, JSON.stringify(restored));
+    await this.putJson(`restores/${name}.json`, restored);
   }
 
   /** The ids of the backups that restores have used since a time. */
@@ -345,15 +353,18 @@ export class Archive {
   async forgetRestores(beforeMs: number): Promise<void> {
     if (this.listing?.some(({ key }) => key.startsWith(`${this.folder}restores/`)) === false) return;
     const all = await this.objects(`${this.folder}restores/`);
-    await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).map(({ key }) => key));
+    await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).toSorted(byUpload));
   }
 
   /** Keeps a backup that may be one of a deleted group. */
   async delete(id: string): Promise<void> {
     if (!this.isCertain) return;
     const own = (await this.objects(`${this.folder}${id}/`)).filter((object) => !this.isOfOtherGroup(object));
-    // The first part last, so that an interrupted deletion is found again.
-    await this.deleteAll(own.map(({ key }) => key).reverse());
+    // The lock of the newest object ends last, so a locked backup stays whole if that one goes first. The first part goes last,
+    // so that an interrupted deletion is found again.
+    const later = own.slice(1).toSorted(byUpload);
+    const steps = [later.slice(-1), later.slice(0, -1), own.slice(0, 1)];
+    for (const step of steps) if (!(await this.deleteAll(step))) return;
   }
 
   /** Null if the object is missing. Throws an `ApiError` if it is damaged. */
@@ -363,6 +374,10 @@ export class Archive {
     const value = parseJson(found);
     if (value === undefined) throw damaged(this.folder + path);
     return value as Value;
+  }
+
+  private putJson(path: string, value: unknown): Promise<void> {
+    return putText(this.bucket, this.folder + path, JSON.stringify(value));
   }
 
   private bytes(name: string): Promise<Uint8Array | null> {
@@ -387,10 +402,10 @@ export class Archive {
       .sort((one, other) => (one.key < other.key ? -1 : 1));
   }
 
+  /** Throws the refusal of a bucket lock only if it keeps an unusable object in the way. */
   private async putUnlessTaken(name: string, bytes: Uint8Array, customMetadata: Metadata): Promise<void> {
-    const putIf = async (onlyIf: R2Conditional): Promise<boolean> =>
-      Boolean(await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata }).catch(ignoringLock));
-    if (await putIf({ etagDoesNotMatch: "*" })) return;
+    const putIf = (onlyIf: R2Conditional) => this.put(name, bytes, { onlyIf, customMetadata, httpMetadata });
+    if (await putIf({ etagDoesNotMatch: "*" }).catch(ignoringLock)) return;
     for (const object of await this.objects(name)) {
       // An attempt that has reported an error may have stored it.
       const isEqual = Object.entries(customMetadata).every(([field, text]) => object.customMetadata?.[field] === text);
@@ -402,16 +417,16 @@ export class Archive {
     throw new ApiError("overloaded", otherBackupText);
   }
 
-  private put(name: string, value: Uint8Array | string, options?: R2PutOptions): Promise<R2Object | null> {
-    return callBucket(() => this.bucket.put(name, value, options), bucketAttempts[options ? "large" : "small"]);
+  private put(name: string, value: Uint8Array, options: R2PutOptions): Promise<R2Object | null> {
+    return callBucket(() => this.bucket.put(name, value, options), bucketAttempts.large);
   }
 
-  /** Locked objects stay until a later backup finds them unlocked. */
-  private async deleteAll(names: readonly string[]): Promise<void> {
-    for (let from = 0; from < names.length; from += maxDeleted) {
-      await callBucket(() => this.bucket.delete(names.slice(from, from + maxDeleted))).catch(ignoringLock);
-    }
+  /** Returns false if a lock keeps one. It stays until a later backup finds it unlocked. */
+  private async deleteAll(objects: readonly Listed[]): Promise<boolean> {
+    const names = objects.map(({ key }) => key);
+    if (!(await deleteUnlocked(this.bucket, names))) return false;
     this.listing &&= this.listing.filter(({ key }) => !names.includes(key));
+    return true;
   }
 
   /** Skips foreign objects, so that they are neither used nor deleted. */
@@ -421,10 +436,12 @@ export class Archive {
   }
 }
 
-/** The maximum number of objects that R2 deletes in one call. */
-const maxDeleted = 1000;
 /** Several times the size of a part. A larger file might not fit in memory. */
 const maxRecoveredBytes = 16 * 1024 * 1024;
+
+function byUpload(one: R2Object, other: R2Object): number {
+  return one.uploaded.getTime() - other.uploaded.getTime();
+}
 
 function timeOfId(id: string): number {
   return Date.parse(id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:")) || 0;

@@ -3,6 +3,7 @@
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ignoringLock } from "../../cluster/base/bucket.ts";
 import { ApiError, groupDeleted, ignoring } from "../../cluster/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";
@@ -205,14 +206,15 @@ export async function backUp(
   justRead?: Present,
 ): Promise<Backup> {
   const present = justRead ?? (await readPresent(cluster, target));
-  const found = await newestCopy(cluster, target, archive, present);
+  // If a bucket lock keeps a damaged object from being replaced, its backup can't be continued, and a new copy is due.
+  const found = await newestCopy(cluster, target, archive, present).catch(ignoringLock);
   if (found && isOfOtherDeployment(found, target.env)) await continueOwnBackup(cluster, target, archive, present);
   const copied = found && (await inPresentFormat(cluster, target, archive, found, present));
   // The changes end at the revision of the next copy, so no state is between the two.
   const isRecorded =
     copied !== undefined &&
     hasPresentFormat(copied) &&
-    (await recordChanges(cluster, target, archive, copied, present));
+    (await recordChanges(cluster, target, archive, copied, present).catch(ignoringLock));
   const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
   if (
     !isRecorded ||
@@ -253,7 +255,7 @@ async function continueOwnBackup(
   present: Present,
 ): Promise<void> {
   const own = withoutLaterDeployments(await archive.list(), target.env).find(({ after }) => after === null);
-  if (own && hasPresentFormat(own)) await recordChanges(cluster, target, archive, own, present);
+  if (own && hasPresentFormat(own)) await recordChanges(cluster, target, archive, own, present).catch(ignoringLock);
 }
 
 /** Completes an interrupted copy if its revision can still be read. Otherwise deletes it, or failing attempts would pile up. */

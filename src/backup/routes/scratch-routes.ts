@@ -7,7 +7,7 @@ import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
-import { callBucket } from "../../cluster/base/bucket.ts";
+import { callBucket, listBucket } from "../../cluster/base/bucket.ts";
 
 export const scratchRoutes = [resource("/scratch-backups", { DELETE: deleteScratchBackups })];
 
@@ -22,8 +22,8 @@ async function deleteScratchBackups({ target }: GroupRequest): Promise<Response>
     throw new ApiError("invalid_group", `Only the backups of groups named ${scratchGroupPrefix}* can be deleted.`);
   }
   for (let deleted = 0; ;) {
-    const page = await callBucket(async () => await env.RAFT_BACKUPS?.list({ prefix: `${group}/` }));
-    const names = page?.objects.map(({ key }) => key) ?? [];
+    const page = env.RAFT_BACKUPS && (await listBucket(env.RAFT_BACKUPS, { prefix: `${group}/` }, 1000));
+    const names = page?.map(({ key }) => key) ?? [];
     if (names.length === 0) return jsonResponse(200, { group, deleted }, undefined);
     await callBucket(async () => await env.RAFT_BACKUPS?.delete(names));
     deleted += names.length;

@@ -2,16 +2,17 @@
 
 import { logAccess } from "./log.ts";
 import { ApiError } from "./errors.ts";
-import { Backoff } from "../../support/time.ts";
+import { Backoff, pause } from "../../support/time.ts";
 
 /** An incident can fail four in ten large writes while small calls pass, and a backup needs all of its parts. */
 export const bucketAttempts = { small: 4, large: 10 } as const;
-const maxPageKeys = 1000;
+/** R2 lists or deletes at most so many keys in one call. */
+const maxCallKeys = 1000;
 /**
- * `InternalError`, `ServiceUnavailable` and a second write of a key within a second (R2 docs, "Error codes"), a failed response
- * without R2's error header, and a lost connection. The binding has only messages.
+ * `InternalError`, `BadDigest`, `ServiceUnavailable`, `ClientDisconnect` and a second write of a key within a second (R2 docs,
+ * "Error codes"), a failed response without R2's error header, and a lost connection. The binding has only messages.
  */
-const temporary = /\b(?:10001|10043|10058)\b|unspecified error \(0\)|connection lost/i;
+const temporary = /\b(?:10001|10037|10043|10054|10058)\b|unspecified error \(0\)|connection lost/i;
 const tooFrequent = /\b10058\b/;
 const locked = /\b10069\b/;
 
@@ -26,6 +27,8 @@ export async function retryBucket<Result>(
       return await call();
     } catch (error) {
       if (!temporary.test(String(error)) || attempt === maxAttempts) throw error;
+      // The first pauses are shorter than the second that R2 wants between two writes of a key.
+      if (tooFrequent.test(String(error))) await pause(1000);
     }
     await backoff.wait();
   }
@@ -46,20 +49,44 @@ export function ignoringLock(error: unknown): undefined {
   if (!isLocked(error)) throw error;
 }
 
+/**
+ * If the response to a write is lost, a bucket lock or the limit of one write a second refuses its repetition, although the key has
+ * the text. So such a refusal counts only if the key has another text.
+ */
 export async function putText(
   bucket: R2Bucket,
   key: string,
   text: string,
   customMetadata: Record<string, string> = {},
 ): Promise<void> {
-  await callBucket(() => bucket.put(key, text, { customMetadata }));
+  const read = async () => await (await bucket.get(key))?.text();
+  await callBucket(() =>
+    bucket.put(key, text, { customMetadata }).catch(async (error: unknown) => {
+      const isRefusal = isLocked(error) || tooFrequent.test(String(error));
+      if (!isRefusal || (await retryBucket(read)) !== text) throw error;
+    }),
+  );
+}
+
+/**
+ * Deletes keys, and returns false if a bucket lock has kept one. R2 does not document whether a refused call deletes its unlocked
+ * keys. So they are then deleted one by one, up to the first that is locked. Pass the oldest first, because its lock ends first.
+ */
+export async function deleteUnlocked(bucket: R2Bucket, keys: readonly string[]): Promise<boolean> {
+  const remove = (some: string[]) => callBucket(() => bucket.delete(some)).then(() => true, ignoringLock);
+  for (let from = 0; from < keys.length; from += maxCallKeys) {
+    const some = keys.slice(from, from + maxCallKeys);
+    if (await remove(some)) continue;
+    for (const key of some) if (some.length === 1 || !(await remove([key]))) return false;
+  }
+  return true;
 }
 
 /** R2 may return fewer keys than were asked for, so this follows its cursors up to the limit. */
 export async function listBucket(bucket: R2Bucket, options: R2ListOptions, limit: number): Promise<R2Object[]> {
   const found: R2Object[] = [];
   for (let next = options; ;) {
-    const asked = { ...next, limit: Math.min(limit - found.length, maxPageKeys) };
+    const asked = { ...next, limit: Math.min(limit - found.length, maxCallKeys) };
     const page = await callBucket(() => bucket.list(asked));
     found.push(...page.objects);
     if (!page.truncated || found.length >= limit) return found;

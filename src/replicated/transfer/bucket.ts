@@ -1,7 +1,7 @@
 /** Keeps exports in R2, whose `put` takes no stream of unknown length. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { bucketAttempts, retryBucket } from "../../cluster/base/bucket.ts";
+import { bucketAttempts, isLocked, retryBucket } from "../../cluster/base/bucket.ts";
 
 /** All parts but the last must have one size of at least 5 MiB, and there can be 10,000 (R2 docs, 2026-12). */
 const partBytes = 5 * 1024 * 1024;
@@ -15,23 +15,24 @@ export async function putStream(
   requireBucket(bucket, key);
   const send = <Result>(call: () => Promise<Result>): Promise<Result> => retryBucket(call, bucketAttempts.large);
   const tag = crypto.randomUUID();
+  const options = { customMetadata: { tag } };
   let upload: R2MultipartUpload | undefined;
   const parts: R2UploadedPart[] = [];
   try {
     for await (const part of inParts(await open())) {
       // One billed operation instead of three.
-      if (upload === undefined && part.length < partBytes) return await send(() => bucket.put(key, part, {}));
-      const begun = (upload ??= await send(() => bucket.createMultipartUpload(key, { customMetadata: { tag } })));
+      if (upload === undefined && part.length < partBytes) return await send(() => bucket.put(key, part, options));
+      const begun = (upload ??= await send(() => bucket.createMultipartUpload(key, options)));
       parts.push(await send(() => begun.uploadPart(parts.length + 1, part)));
     }
-    return await send(() => upload?.complete(parts) ?? bucket.put(key, null, {}));
+    return await send(() => upload?.complete(parts) ?? bucket.put(key, null, options));
   } catch (error) {
-    if (upload === undefined) throw error;
-    // If an attempt to complete the upload has taken effect, the next one finds no upload.
+    if (upload === undefined && !isLocked(error)) throw error;
+    // If an attempt has stored the key and its response is lost, the next one finds no upload, or meets a bucket lock.
     const stored = await retryBucket(() => bucket.head(key)).catch(() => null);
     if (stored?.customMetadata?.["tag"] === tag) return stored;
     // R2 also aborts it after a week.
-    await upload.abort().catch(() => undefined);
+    await upload?.abort().catch(() => undefined);
     throw error;
   }
 }

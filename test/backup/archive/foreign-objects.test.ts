@@ -7,7 +7,7 @@ import { maxPageItems } from "../../../src/kv/limits.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
-import { fakeBucket } from "../fake-bucket.ts";
+import { FakeBucket, fakeBucket } from "../fake-bucket.ts";
 
 const dayMs = 86_400_000;
 let bucket: R2Bucket;
@@ -215,6 +215,19 @@ async function backUpInParts(values: readonly string[]): Promise<Json> {
   await client.send("POST", "/v1/compact", { body: JSON.stringify({ revision: client.group.revision }) });
   return backup;
 }
+
+test("a new copy replaces one whose last part is damaged and locked", async () => {
+  const fake = new FakeBucket();
+  client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: fake.binding });
+  client.group.timeMs = Date.now();
+  using _ = vi.spyOn(CompressedExport.prototype, "isLarge", "get").mockReturnValue(true);
+  await client.fill(maxPageItems);
+  await backUp("1");
+  fake.damage(fake.keys.find((key) => key.includes("keys-000002"))!);
+  fake.locks = [{ prefix: "default/", ageMs: Infinity }];
+  expect(await backUp("2")).toMatchObject({ complete: true });
+  expect(await restored("&only=a")).toBe("a=2");
+});
 
 async function moveAway(parts: readonly string[]): Promise<void> {
   for (const part of parts) {

@@ -1,10 +1,12 @@
 /**
- * Tests the law of the backups against a bucket that fails, is locked, expires keys, and is emptied or replaced: after a trigger,
- * each group and each object that is in use has a backup that restores, or health names it.
+ * Tests the law of the backups against pairs of faults of the bucket: after a trigger, each group and each object that is in use
+ * has a backup that restores, or health names it.
  */
 
 import { describe, expect, test } from "vitest";
+import { otherBackupText } from "../../../src/backup/archive/archive.ts";
 import type { GroupState } from "../../../src/client/index.ts";
+import { Registry } from "../../../src/cluster/objects/registry.ts";
 import { replicate } from "../../../src/index.ts";
 import { FakeBucket, temporaryErrors } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
@@ -13,7 +15,11 @@ import { PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";
 import { day, hour, inProject, minute, play, type World } from "../world.ts";
 
 const seeds = Array.from({ length: isLong ? 20 : 2 }, (_, at) => at + 1);
-const rounds = 8;
+const backupFile = /\/backups\/|\.gz$/;
+
+interface BackupList {
+  readonly backups: readonly { readonly until_revision: number }[];
+}
 
 /** The groups of a store, or the objects of a class. Each holds a list of lines. */
 interface Subjects {
@@ -24,6 +30,10 @@ interface Subjects {
   read(name: string): Promise<unknown>;
   /** Returns its error, or null. */
   trigger(): Promise<string | null>;
+  /** Backs up one of them now. Returns the error, or null. */
+  backUp(name: string): Promise<string | null>;
+  /** Whether the bucket lists the present state. A restore can't show that, because it backs up a group first. */
+  isSaved?(name: string): Promise<boolean>;
   /** Returns to the last backup before a time. */
   restore(name: string, time: string): Promise<{ readonly status: number }>;
   /** The texts of the findings about backups. */
@@ -37,22 +47,81 @@ function failSometimes(bucket: FakeBucket, random: Random, share: number): void 
     const call = `${method} ${key}`;
     const failures = random.chance(share) ? ((inARow.get(call) ?? 0) + 1) % 3 : 0;
     inARow.set(call, failures);
-    // A lock refuses the repetition of a write that has taken effect, which is a failure that names the lock.
-    const when = bucket.locks.length > 0 ? "before" : random.pick(["before", "after"] as const);
+    const when = random.pick(["before", "after"] as const);
     return failures === 0 ? undefined : { when, message: random.pick(temporaryErrors) };
   };
 }
 
+/** Loses the response to each write and deletion, but not to its repetitions within half a minute. */
+function loseResponses(bucket: FakeBucket, random: Random): void {
+  const lostMs = new Map<string, number>();
+  bucket.failure = (method, key) => {
+    if (!["put", "delete"].includes(method) || Date.now() - (lostMs.get(method + key) ?? 0) < 30_000) return undefined;
+    lostMs.set(method + key, Date.now());
+    return { when: "after", message: random.pick(temporaryErrors) };
+  };
+}
+
+/** Damages the last file of this kind in the folder of each group. */
+function damageLast(bucket: FakeBucket, kind: string): void {
+  const files = bucket.keys.filter((key) => key.includes(`Z/${kind}`));
+  for (const key of new Map(files.map((file) => [file.split("/")[0], file])).values()) bucket.damage(key);
+}
+
+const [lock, race] = ["a lock", "two backups that race"];
 const faults: Readonly<Record<string, (bucket: FakeBucket, random: Random) => unknown>> = {
   "temporary errors": (bucket, random) => failSometimes(bucket, random, 0.2),
-  "a lock": (bucket, random) => (bucket.locks = [{ prefix: "", ageMs: random.pick([2.3 * day, Infinity]) }]),
+  "lost responses": loseResponses,
+  "short pages": (bucket, random) => (bucket.pageKeys = () => random.pick([0, 1, 2, 5])),
+  [lock]: (bucket, random) => {
+    bucket.locks = [{ prefix: "", ageMs: random.pick([2.3 * day, Infinity]) }];
+    bucket.deletesUnlocked = random.chance(0.5);
+  },
+  // The story plays it, because it needs writes.
+  [race]: () => undefined,
+  "damaged changes": (bucket) => damageLast(bucket, "since-"),
+  "a damaged copy": (bucket, random) => damageLast(bucket, random.pick(["keys-", "settings"])),
   "a lifecycle rule": (bucket) => (bucket.lifecycle = [{ prefix: "", ageMs: 2.6 * day }]),
-  "no rules": (bucket) => ([bucket.locks, bucket.lifecycle] = [[], []]),
+  "a repair": (bucket) =>
+    Object.assign(bucket, { locks: [], lifecycle: [], failure: () => undefined, pageKeys: () => Infinity }),
   emptied: (bucket) => bucket.empty(),
-  "files deleted": (bucket) => bucket.empty(/\/backups\/|\.gz$/),
+  "files deleted": (bucket) => bucket.empty(backupFile),
   "notices deleted": (bucket) => bucket.empty(/\/changed\/|\/since-/),
   replaced: (bucket) => bucket.replace(),
 };
+
+/** Each fault occurs in each story. Half of the stories pair it with a lock, which changes how all other faults end. */
+function drawPairs(random: Random, seed: number): (readonly [string, string])[] {
+  const all = Object.keys(faults);
+  return random
+    .shuffle(all.filter((fault) => fault !== lock))
+    .map((fault) => [fault, seed % 2 === 1 ? lock : random.pick(all)]);
+}
+
+/**
+ * A trigger and a manual backup with a later state both send their files before either arrives. Returns what violates the law,
+ * or null. The manual one may give way, but must not report a state that the bucket has refused.
+ */
+async function raceBackups(subjects: Subjects, name: string, write: () => Promise<void>): Promise<unknown> {
+  const { world, bucket } = subjects;
+  const delayFiles = (delayMs: number): void => {
+    bucket.delayMs = (method, key) => (method === "put" && backupFile.test(key) ? delayMs : 0);
+  };
+  for (const laterDelayMs of [20_000, 0]) {
+    await write();
+    delayFiles(20_000);
+    const earlier = subjects.trigger();
+    await world.sleep(10_000);
+    await write();
+    delayFiles(laterDelayMs);
+    const errors = await Promise.all([earlier, subjects.backUp(name)]);
+    delayFiles(0);
+    if (errors[0] !== null || (errors[1] !== null && errors[1] !== otherBackupText)) return errors;
+    if (errors[1] === null && (await subjects.isSaved?.(name)) === false) return "the reported backup is missing";
+    await world.sleep(minute);
+  }
+  return null;
+}
 
 /** Plays a generated story. Returns it up to the first violation of the law, or null. */
 async function findViolation(subjects: Subjects, seed: number): Promise<string | null> {
@@ -68,14 +137,18 @@ async function findViolation(subjects: Subjects, seed: number): Promise<string |
   const some = (): string[] => names.filter(() => random.chance(0.5));
   bucket.writeIntervalMs = 1000;
   for (const name of names) await append(name);
-  for (let round = 0; round < rounds; round += 1) {
+  for (const pair of drawPairs(random, seed)) {
     for (const name of some()) await append(name);
     await world.sleep(minute);
-    const fault = random.pick(Object.keys(faults));
-    story.push(fault);
-    faults[fault]!(bucket, random);
+    story.push(pair.join(" and "));
+    for (const fault of pair) faults[fault]!(bucket, random);
+    if (pair.includes(race)) {
+      const name = random.pick(names);
+      const seen = await raceBackups(subjects, name, () => append(name));
+      if (seen !== null) return violation(seen);
+    }
     await world.sleep(random.pick([hour, 3 * day]));
-    const used = some();
+    const used = [...new Set([random.pick(names), ...some()])];
     for (const name of used) await (random.chance(0.7) ? subjects.read(name) : append(name));
     await world.sleep(minute);
 
@@ -83,7 +156,7 @@ async function findViolation(subjects: Subjects, seed: number): Promise<string |
     const { failure } = bucket;
     if (isRefused) {
       bucket.failure = (method, key) =>
-        method === "put" && /\/backups\/|\.gz$/.test(key) ? { when: "before", message: temporaryErrors[0] } : undefined;
+        method === "put" && backupFile.test(key) ? { when: "before", message: temporaryErrors[0] } : undefined;
     }
     const second = random.chance(0.5) ? [world.sleep(random.next() * 800).then(() => subjects.trigger())] : [];
     story.push(`use ${used.join()}`, `${1 + second.length} triggers${isRefused ? " that can store no file" : ""}`);
@@ -96,6 +169,7 @@ async function findViolation(subjects: Subjects, seed: number): Promise<string |
       if (isRefused && said.includes("backup failed")) continue;
       // A lock also keeps the record of an earlier failure.
       if (said.includes("backup failed") && !said.includes("lock")) return violation(said);
+      if ((await subjects.isSaved?.(name)) === false) return violation(`${name} has no backup of its present state`);
       const time = new Date(Date.now()).toISOString();
       await world.sleep(5000);
       await subjects.append(name, "a mistake");
@@ -121,6 +195,10 @@ function objectsOf(world: Rooms): Subjects {
     append: (name, line) => world.say(line, name),
     read: (name) => world.lines(name),
     trigger: () => world.backUp().then(() => null, String),
+    async backUp(name) {
+      const response = await world.http(`objects/ROOM/backups?name=${name}`, "POST");
+      return response.status === 201 ? null : JSON.stringify(response);
+    },
     restore: (name, time) => world.restore(`name=${name}&time=${time}`),
     findings: async () => (await world.http("deployment/health")).findings.map(({ text }) => text).join(" "),
   };
@@ -143,8 +221,20 @@ function groupsOf(world: World, bucket: FakeBucket): Subjects {
     },
     read,
     trigger: () => world.trigger(),
+    async backUp(group) {
+      const reply = await world.ask("weur", "POST", `groups/${group}/backups`);
+      return (reply.json as { error?: { message: string } }).error?.message ?? null;
+    },
+    async isSaved(group) {
+      const { backups } = (await world.ask("weur", "GET", `groups/${group}/backups`)).json as BackupList;
+      const { revision } = (await world.ask("weur", "GET", `groups/${group}/kv?limit=1`)).json as { revision: number };
+      return backups[0]?.until_revision === revision;
+    },
+    // As with raftctl, the key makes the restore store its progress.
     restore: (group, time) =>
-      world.ask("weur", "POST", `groups/${group}/restore?into=${group}&exact=true&time=${time}`),
+      world.ask("weur", "POST", `groups/${group}/restore?into=${group}&exact=true&time=${time}`, {
+        headers: { "Idempotency-Key": `${group}-${time}` },
+      }),
     async findings(group) {
       const { health } = (await world.ask("weur", "GET", `groups/${group}/cluster`)).json as GroupState;
       return JSON.stringify(health?.findings);
@@ -166,6 +256,50 @@ describe("whatever happens to the bucket, a backup restores or health reports th
     }),
   );
 });
+
+describe.each([false, true])(
+  "a lock outlasts keepDays, and a refused call deletes its unlocked keys: %s",
+  (deletes) => {
+    const [keepDays, lockMs] = [1, 3.2 * day];
+
+    /** Backs up and restores twice a day. Returns the keys that have outlived their locks by two days. */
+    async function findOverdue(subjects: Subjects, prefix: string, check = (): void => {}): Promise<readonly string[]> {
+      const { world, bucket, names } = subjects;
+      Object.assign(bucket, { locks: [{ prefix, ageMs: lockMs }], deletesUnlocked: deletes });
+      for (let round = 0; round < 14; round += 1) {
+        await world.sleep(day / 2);
+        await subjects.append(names[0]!, String(round));
+        expect(await subjects.trigger()).toBeNull();
+        expect(await subjects.restore(names[0]!, new Date(Date.now()).toISOString())).toMatchObject({ status: 200 });
+        check();
+      }
+      return bucket.keys.filter((key) => key.startsWith(prefix) && bucket.ageMs(key) > lockMs + 2 * day);
+    }
+
+    test("a group's backup stays whole until its last file is unlocked, and then goes", () => {
+      const bucket = new FakeBucket();
+      const vars = { RAFT_ACCESS: undefined, RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { keepDays } };
+      const seen = new Set<string>();
+      const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/"));
+      const requireWhole = (): void => {
+        const files = bucket.keys.filter((key) => /^default\/\d/.test(key));
+        for (const key of files) seen.add(key);
+        const folders = new Set(files.map(folderOf));
+        expect(files).toEqual([...seen].filter((key) => folders.has(folderOf(key))).toSorted());
+      };
+      return inProject({ vars }, async (project) => {
+        expect(await findOverdue(groupsOf(project, bucket), "default/", requireWhole)).toEqual([]);
+      });
+    });
+
+    test("each backup of an object goes after its own lock", () =>
+      play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: { classes: ["ROOM"], keepDays } } }), async (world) => {
+        await world.say("0", "a");
+        const prefix = world.r2.fake.keys[0]!.replace(/changed\/.*/, "backups/");
+        expect(await findOverdue(objectsOf(world), prefix)).toEqual([]);
+      }));
+  },
+);
 
 describe("the objects of a class", () => {
   const large = Array.from({ length: 14 }, () => "a");
@@ -207,6 +341,30 @@ describe("the objects of a class", () => {
       await world.backUp();
       world.r2.fake.empty(/\/backups\/[ac]\//);
       expect([await world.backUp(), await world.backUp()]).toEqual([["a", "c"], []]);
+    }));
+
+  test("are searched for lost files in turn, a hundred in each trigger, also while many others have changed", () =>
+    play(new Rooms(Room), async (world) => {
+      const { fake, binding } = world.r2;
+      await world.say("1", "z");
+      await world.backUp();
+      // These stand for 249 idle objects with older backups.
+      const registry = new Registry(binding, fake.keys.find((key) => backupFile.test(key))!.split("/")[1]!);
+      for (let at = 0; at < 249; at += 1) {
+        const [group, lastBackup] = [`idle${at}`, { ...registry.newBackup("plan"), timeMs: at, bytes: 0 }];
+        await binding.put(registry.backupKey(group, lastBackup), "");
+        await registry.register({ group, name: group, state: "present", lastBackup });
+      }
+      world.r2.exported();
+      for (const notices of [0, 1000]) {
+        fake.empty(/\/backups\/z\//);
+        const exported = [];
+        for (let trigger = 0; trigger < 3; trigger += 1) {
+          for (let at = 0; at < notices; at += 1) await registry.addNotice(registry.noticeOf("blank", at, 0));
+          exported.push(await world.backUp());
+        }
+        expect(exported).toEqual([[], [], ["z"]]);
+      }
     }));
 
   test.each(["read", "written"])("report for a week that idle ones may be lost, once one of them is %s", (use) =>
