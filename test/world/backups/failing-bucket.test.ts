@@ -26,7 +26,7 @@ interface Subjects {
   readonly world: World;
   readonly bucket: FakeBucket;
   readonly names: readonly string[];
-  append(name: string, line: string): Promise<unknown>;
+  append(name: string, line: string, keepsSettings?: boolean): Promise<unknown>;
   read(name: string): Promise<unknown>;
   /** Returns its error, or null. */
   trigger(): Promise<string | null>;
@@ -107,6 +107,8 @@ async function raceBackups(subjects: Subjects, name: string, write: () => Promis
   const delayFiles = (delayMs: number): void => {
     bucket.delayMs = (method, key) => (method === "put" && backupFile.test(key) ? delayMs : 0);
   };
+  // A new copy would hide the outcome of the race. One is due after a day, and for new settings under a lock.
+  await subjects.trigger();
   for (const laterDelayMs of [20_000, 0]) {
     await write();
     delayFiles(20_000);
@@ -129,9 +131,9 @@ async function findViolation(subjects: Subjects, seed: number): Promise<string |
   const random = new Random(seed, "bucket");
   const lines = new Map(names.map((name) => [name, [] as string[]]));
   const story: string[] = [];
-  const append = async (name: string): Promise<void> => {
+  const append = async (name: string, keepsSettings = false): Promise<void> => {
     lines.get(name)!.push(String(story.push(`write ${name}`)));
-    await subjects.append(name, String(story.length));
+    await subjects.append(name, String(story.length), keepsSettings);
   };
   const violation = (seen: unknown): string => `${story.join("; ")}: ${JSON.stringify(seen)}`;
   const some = (): string[] => names.filter(() => random.chance(0.5));
@@ -144,7 +146,7 @@ async function findViolation(subjects: Subjects, seed: number): Promise<string |
     for (const fault of pair) faults[fault]!(bucket, random);
     if (pair.includes(race)) {
       const name = random.pick(names);
-      const seen = await raceBackups(subjects, name, () => append(name));
+      const seen = await raceBackups(subjects, name, () => append(name, true));
       if (seen !== null) return violation(seen);
     }
     await world.sleep(random.pick([hour, 3 * day]));
@@ -214,8 +216,9 @@ function groupsOf(world: World, bucket: FakeBucket): Subjects {
     world,
     bucket,
     names: ["default", "shop"],
-    async append(group, line) {
+    async append(group, line, keepsSettings) {
       await world.ask("weur", "PUT", `groups/${group}/kv/lines`, { body: [...(await read(group)), line].join() });
+      if (keepsSettings === true) return;
       // A backup also has the settings.
       await world.ask("weur", "PUT", `groups/${group}`, { body: JSON.stringify({ max_bytes: (maxBytes += 1) }) });
     },
