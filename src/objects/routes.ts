@@ -19,8 +19,9 @@ import { maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
 import { boundClasses, type ObjectClass } from "../cluster/objects/classes.ts";
 import { leftBehind } from "../cluster/objects/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../cluster/objects/registry.ts";
-import { defaultTimeoutMs, groupTarget, type Target, within } from "../cluster/access/target.ts";
+import { defaultTimeoutMs, type Target, within } from "../cluster/access/target.ts";
 import { hasStore } from "../env.ts";
+import { classTarget } from "../replicated/calls/deployment.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { groupOf, plainGroupOf } from "../replicated/calls/object-names.ts";
 import { readStanding } from "../replicated/transfer/registration.ts";
@@ -69,7 +70,7 @@ async function objectOf(
   const [name, group] = [parameters.text("name"), parameters.text("group")];
   if ((name === undefined) === (group === undefined)) refuseParameter("name or group", "must be given, but not both");
   const [found, timeoutMs] = [await classOf(call), timeoutMsOf(parameters) ?? backupTimeoutMs];
-  const target = groupTarget(found.env, group ?? (await groupOf(name ?? "")), timeoutMs, keepAliveOf(call.c));
+  const target = classTarget(found.env, group ?? (await groupOf(name ?? "")), timeoutMs, keepAliveOf(call.c));
   return { found, target, object: await findObject(found, target, name) };
 }
 

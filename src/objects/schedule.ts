@@ -6,8 +6,8 @@ import { isLocked } from "../cluster/base/bucket.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import type { Notice } from "../cluster/objects/registry.ts";
-import { groupTarget } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
+import { classTarget } from "../replicated/calls/deployment.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { plural } from "../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";
@@ -127,7 +127,7 @@ class ClassRun {
     if (group === undefined) return false;
     const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
     for (const queue of [changed, retries]) queue.delete(group);
-    const target = groupTarget(found.env, group, backupTimeoutMs);
+    const target = classTarget(found.env, group, backupTimeoutMs);
     const outcome = await backUpObject({ registry: found.registry, target, reason: "plan", notices, meetsLock, admit });
     if (!(outcome instanceof Error)) this.saved += outcome === null ? 0 : 1;
     else if (outcome.message !== otherExportText) {

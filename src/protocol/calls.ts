@@ -90,6 +90,8 @@ export const internalHeader = {
    * the value of a header in its logs if the name contains `secret` (workerd, api/trace.c++).
    */
   shortBody: "x-raft-secret",
+  /** Request: the `LibraryMachine` for which the library has encoded it. Missing from a user's own calls, and before 0.9.0. */
+  machine: "x-raft-machine",
   /** Request: how long the caller still waits, in whole milliseconds. */
   timeoutMs: "x-raft-timeout-ms",
   /**
@@ -180,6 +182,9 @@ export const internalHeader = {
   storage: "x-raft-storage",
 } as const;
 
+/** The library's own state machines: that of the key-value store, and that of a replicated class. */
+export type LibraryMachine = "store" | "class";
+
 /** A linearizable read sees every completed write. A stale read returns the state of one node, which may lag. */
 export type Consistency = "linearizable" | "stale";
 
@@ -235,6 +240,8 @@ export type RefusalCode =
   | "too_large"
   /** The headers or the path are invalid, or name another group or node than this object's. */
   | "bad_request"
+  /** The call is for another state machine than the node's (`internalHeader.machine`). It has no effect. */
+  | "other_machine"
   /** The node is not a member of the group any more. `members` of the refusal lists the present ones. */
   | "removed"
   /** The node is not a member of the group yet. */

@@ -4,8 +4,8 @@ import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { returning } from "../../cluster/base/errors.ts";
 import { type BackupOutcome, noteBackups, readBackupNote } from "../../cluster/health/backup-age.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { groupTarget, systemTarget, type Target } from "../../cluster/access/target.ts";
-import { type Env, systemGroup } from "../../env.ts";
+import { deploymentTarget, type Target } from "../../cluster/access/target.ts";
+import type { Env } from "../../env.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import type { Archive } from "./archive.ts";
 import { lastOf } from "./backup.ts";
@@ -38,7 +38,7 @@ export async function noteAwaitedRestores(cluster: ClusterClient, env: Env, grou
   const bucket = env.RAFT_BACKUPS;
   if (bucket === undefined) return;
   const check = async (group: string): Promise<void> => {
-    const target = group === systemGroup ? systemTarget(env, checkTimeoutMs) : groupTarget(env, group, checkTimeoutMs);
+    const target = deploymentTarget(env, group, checkTimeoutMs);
     const { revision } = await new StoreClient(cluster, target).query("status", { kind: "status" });
     if (revision > 1) return;
     const note = await awaitedRestore(group, await openArchive(cluster, target, bucket), revision);

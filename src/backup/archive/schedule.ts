@@ -9,7 +9,7 @@ import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/dire
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { type Ask, foundIn } from "../../cluster/base/answers.ts";
-import { groupTarget, storeTarget, systemTarget, type Target } from "../../cluster/access/target.ts";
+import { deploymentTarget, storeTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
@@ -78,8 +78,7 @@ export async function runBackups(env: Env): Promise<void> {
   const run = async (lane: number): Promise<void> => {
     for (let group = take(lane); group !== undefined; group = take(lane)) {
       try {
-        const target =
-          group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+        const target = deploymentTarget(env, group, backupTimeoutMs);
         outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan));
       } catch (error) {
         // Of two backups that overlap, the one that is ahead goes on, and notes the outcome.

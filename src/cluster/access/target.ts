@@ -14,7 +14,7 @@ import {
 } from "../../env.ts";
 import { readTiming } from "../../settings/timing.ts";
 import { ownText } from "../../support/own-text.ts";
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { LibraryMachine, MemberSpecification } from "../../protocol/calls.ts";
 import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access.ts";
 import { ApiError } from "../base/errors.ts";
 import type { AnswerHolder } from "../../support/memory.ts";
@@ -64,10 +64,13 @@ export interface Target {
   readonly directoryError?: ApiError | undefined;
   /** Whether the monitor may have a report on the group, which a failed request outdates. @hidden */
   readonly isMonitored?: boolean;
+  /** The state machine for which the library encodes its commands and queries. Missing: the user encodes them. @hidden */
+  readonly machine?: LibraryMachine | undefined;
 }
 
 export const defaultGroup = "default";
 export const defaultTimeoutMs = 10_000;
+const ofStore = { machine: "store", isMonitored: true } as const;
 
 /** Throws an `ApiError` if the group's name or the configured nodes are invalid, or the caller may not use the group. */
 export function groupTarget(
@@ -101,7 +104,7 @@ export function storeTarget(
     if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
     return systemTarget(env, timeoutMs, keepAlive, writes);
   }
-  const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), isMonitored: true };
+  const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), ...ofStore };
   return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
 }
 
@@ -126,7 +129,13 @@ export function systemTarget(
   keepAlive?: KeepAlive,
   writes?: SentWrites,
 ): Target {
-  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes, isMonitored: true };
+  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes, ...ofStore };
+}
+
+/** Any group of the store, for the deployment's own work. */
+export function deploymentTarget(env: Env, group: string, timeoutMs?: number): Target {
+  if (group === systemGroup) return systemTarget(env, timeoutMs);
+  return { ...groupTarget(env, group, timeoutMs), machine: "store" };
 }
 
 /**

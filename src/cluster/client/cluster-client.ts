@@ -37,6 +37,7 @@ import {
   type SubscribeOptions,
   type SubscribeRequest,
 } from "../streams/subscription.ts";
+import { checkFields } from "./administration-fields.ts";
 import { askLeader } from "./ask-leader.ts";
 import type { BatchAnswer, CommandAnswer } from "./batch-rounds.ts";
 import { openAtLeader, openAtNode } from "./openings.ts";
@@ -134,6 +135,11 @@ export class ClusterClient {
     );
   }
 
+  /** Returns when a majority has confirmed a leader. The state machine gets no query. @hidden */
+  confirm(target: Target): Promise<NodeAnswer> {
+    return this.authorized(target, () => confirmLeader(this.nodes, target));
+  }
+
   /**
    * Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway.
    * @hidden
@@ -149,11 +155,19 @@ export class ClusterClient {
     return nodes.readMethods?.includes(method) ?? true;
   }
 
-  /** Sends a change of the members, or a transfer of the leadership, to the group's leader. */
+  /**
+   * Sends a change of the members, or a transfer of the leadership, to the group's leader.
+   *
+   * @param request for `/transfer-leadership`, `{ to: "n2" }`, or `{ to: null }` for any voter. For `/change-members`, such as
+   * `{ changes: [{ action: "add", id: "n4", role: "voter", promote: false, locationHint: "weur" }], force: false }`. The
+   * actions `remove`, `promote` and `demote` take only an `id`
+   * @throws `invalid_parameter` if a field is missing or invalid
+   */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encodeJson(request);
     return this.authorized(target, async (access) => {
       requireRole(access, "admin", "administer groups");
+      checkFields(path, body);
       const left = countdown({ ...target, checkAgain: access && laterCheck(access, target.group) });
       // It can't be repeated, so it must not go to a leader that was lost unnoticed. Its own attempt reports what fails.
       const isUnheard = this.nodes.view(target).isUnheard(this.nodes.knownLeader(target)?.id ?? "");

@@ -13,7 +13,7 @@ import { ApiError, ignoring, returning } from "../base/errors.ts";
 import { directoryKey } from "../members/known-groups.ts";
 import { type GroupReport, maxStatusMs, reportGroup } from "../members/node-status.ts";
 import { StoreClient } from "../store/store.ts";
-import { defaultGroup, groupTarget, systemTarget, type Target } from "../access/target.ts";
+import { defaultGroup, deploymentTarget, systemTarget, type Target } from "../access/target.ts";
 import {
   type BackupNote,
   type BackupState,
@@ -125,7 +125,7 @@ async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOpti
       .toSorted((one, other) => ageMs(other) - ageMs(one));
   const askAll = (groups: readonly string[]): ReturnType<typeof askUntil> =>
     askUntil(deadline, groups, (group) =>
-      ask(cluster, targetOf(env, group), stored === undefined ? null : stampOf(group), options),
+      ask(cluster, deploymentTarget(env, group), stored === undefined ? null : stampOf(group), options),
     );
   const wasOutage = [...names].some((group) => missesNode(notes.get(group)?.report));
   const first = dueAfter(options.isFresh === true ? -Infinity : wasOutage ? maxOutageAgeMs : maxIdleAgeMs);
@@ -183,10 +183,6 @@ async function askUntil(
   };
   await Promise.all(Array.from({ length: concurrentGroups }, askNext));
   return asked;
-}
-
-function targetOf(env: Env, group: string): Target {
-  return group === systemGroup ? systemTarget(env) : groupTarget(env, group);
 }
 
 /** The groups of the directory, each with the revision of its entry. A stale read does not wake the system group. */

@@ -33,18 +33,16 @@ export interface Recovery {
   readonly node: string;
   /** Whether to go on although another node has a newer log, or knows that the survivor was removed. */
   readonly force: boolean;
-  /** Any query of the group's state machine. */
-  readonly probe: Uint8Array;
 }
 
 /** Throws an `ApiError` if a majority responds. */
 export async function recoverGroup(
   cluster: ClusterClient,
   target: Target,
-  { node, force, probe }: Recovery,
+  { node, force }: Recovery,
 ): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
   const proofMs = Math.min(target.timeoutMs / 2, maxProofMs);
-  const read = cluster.query({ ...target, timeoutMs: proofMs }, probe);
+  const read = cluster.confirm({ ...target, timeoutMs: proofMs });
   // Other errors, such as `overloaded`, come from a group that is alive.
   const proof = read.catch(ignoring("no_leader", "timeout", "unavailable"));
   // A short timeout must not make living nodes look lost.

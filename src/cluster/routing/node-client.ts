@@ -387,6 +387,7 @@ export class NodeClient {
     const status = isStatus ? statusIn(attempt) : undefined;
     if (status !== undefined) {
       view.seeEpoch(epochOf(status.groupId));
+      view.node(node).failedEntry = status.failed;
       this.readMethods = status.readMethods;
     }
     const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
@@ -409,13 +410,14 @@ function deletedEpochIn(attempt: CallResult): number | undefined {
 }
 
 export function nodeCall(
-  { env, group, keepAlive, memory, rate, hasFewCalls }: Target,
+  { env, group, keepAlive, memory, rate, hasFewCalls, machine }: Target,
   path: NodeCall["path"],
   body: Uint8Array | null,
   timeoutMs: number,
   consistency: Consistency = "stale",
 ): NodeCall {
-  return { env, group, path, body, consistency, timeoutMs, keepAlive, memory, hasFewCalls, rate: rate?.take(path) };
+  const taken = rate?.take(path);
+  return { env, group, path, body, consistency, timeoutMs, keepAlive, memory, hasFewCalls, machine, rate: taken };
 }
 
 export function statusCall(target: Target, timeoutMs: number): NodeCall {

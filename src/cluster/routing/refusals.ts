@@ -77,6 +77,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
     final: (reason) => ({ code: "too_large", message: `${sentenceOf(reason)} Split the request.` }),
   },
   outcome_unknown: { failure, final: () => ({ code: failure, message: "The leader's response was lost." }) },
+  other_machine: passedOn("misconfigured"),
   store_full: passedOn("store_full"),
   read_failed: { failure, final: failedRead },
   future_index: passedOn("future_index"),

@@ -8,6 +8,7 @@ import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";
 import { Attempts } from "./attempts.ts";
+import { failingEntryError } from "./failing-entry.ts";
 import type { GroupView } from "./group-view.ts";
 import { LeaderMonitor } from "./health/leader-monitor.ts";
 import { holdsForMajority } from "./health/member-walk.ts";
@@ -241,7 +242,8 @@ export class RetryLoop {
 
   error(code: ErrorCode, message: string, details: ErrorDetails = {}): ApiError {
     const { ambiguous, position } = this.state;
-    return leaderError(this.call, code, message, { ...details, ambiguous, position });
+    const known = { ...details, ambiguous, position };
+    return failingEntryError(this.nodes, this.target, code, known) ?? leaderError(this.call, code, message, known);
   }
 }
 

@@ -12,11 +12,11 @@ import {
   internalPath,
   refusalStatus,
 } from "../../protocol/calls.ts";
+import { readChangeRequest, readTransferRequest } from "../../protocol/change-requests.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { votersDiffer } from "../../protocol/quorum-read.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { responseParts } from "../../protocol/short-body.ts";
-import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
 import { answer, answerJson, AnswerStream, badRequest, headersOf, refuse, resultParts } from "../base/answers.ts";
 import type { Freshness } from "./client-requests.ts";
 import type { WriteCall } from "./write-attempts.ts";
@@ -72,6 +72,14 @@ export const commandPaths: ReadonlySet<string> = new Set([
   internalPath.proposeAll,
   internalPath.bundle,
   internalPath.query,
+]);
+
+/** The calls whose bytes reach the state machine. */
+export const machinePaths: ReadonlySet<string> = new Set([
+  ...commandPaths,
+  internalPath.quorumRead,
+  internalPath.subscribe,
+  internalPath.stream,
 ]);
 
 const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests than it may");
@@ -139,7 +147,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     }
     case internalPath.members: {
       const change = readChangeRequest(body);
-      if (change === null) return badRequest("The body is not a valid membership change.", node.answeredBy());
+      if (typeof change === "string") return badRequest(change, node.answeredBy());
       const ended = await node.administration.change(change, timeoutMs);
       if (ended.done) return answerJson(node.status(), node.answeredBy());
       node.metrics.count("membership_changes_refused_total", { reason: ended.code });
@@ -147,7 +155,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     }
     case internalPath.transfer: {
       const transfer = readTransferRequest(body);
-      if (transfer === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
+      if (typeof transfer === "string") return badRequest(transfer, node.answeredBy());
       if (transfer.isClaim === true && !node.handover.grantsClaim()) return answer(null, node.answeredBy());
       const ended = await node.administration.transfer(
         transfer.to,

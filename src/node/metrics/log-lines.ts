@@ -12,6 +12,7 @@ export interface LogLine {
     | "refused"
     | "recovery"
     | "start_failed"
+    | "machine_warning"
     | "paused"
     | "divergence"
     | "skip"

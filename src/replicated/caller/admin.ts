@@ -1,6 +1,7 @@
 /** The operations on a replicated object as a whole: its status, its nodes, its export and its deletion. */
 
 import { ApiError } from "../../cluster/base/errors.ts";
+import { logAccess } from "../../cluster/base/log.ts";
 import { foundGroup, placeGroup, refuseMoves } from "../../cluster/system/groups/creation.ts";
 import { deleteRegionalRecords, findNodes, readRecord } from "../../cluster/system/groups/deletion.ts";
 import { readStatus } from "../../protocol/read-status.ts";
@@ -11,7 +12,6 @@ import { readMembers } from "../../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../../protocol/membership.ts";
 import { exportObject } from "../transfer/whole-export.ts";
-import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf, reworded } from "../calls/object-calls.ts";
 import { getStream, putStream } from "../transfer/bucket.ts";
 import { exportStream } from "../transfer/export-stream.ts";
@@ -99,11 +99,9 @@ export function adminOf(using: <Result>(work: (target: Target) => Promise<Result
         if (confirm !== recoveryConfirmation) {
           throw new ApiError("not_confirmed", `Confirm the loss with { confirm: "${recoveryConfirmation}" }.`);
         }
-        await recoverGroup(clientOf(target), target, {
-          node,
-          force: force === true,
-          probe: encodeCall({ method: "", args: [] }),
-        }).catch(reworded(/force=true/g, "{ force: true }"));
+        await recoverGroup(clientOf(target), target, { node, force: force === true }).catch(
+          reworded(/force=true/g, "{ force: true }"),
+        );
       }),
   };
 }
@@ -245,11 +243,24 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
   if (replaced === undefined) return;
   const others = members.filter((member) => member.id !== id && member.id !== by.id);
   const kept = others.map((member) => ({ id: member.id, role: member.promoting ? "voter" : member.role }));
-  await setNodes(target, [...kept, { role: replaced.role, ...by }]);
+  await setNodes(target, [...kept, { role: replaced.role, ...by }], kept.length);
 }
 
-async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {
-  const wanted = readMembers({ ...target.env, RAFT_MEMBERS: nodes.map((node) => ({ role: "voter", ...node })) });
+/** Checks nodes by the rules of `RAFT_MEMBERS`, but names the caller's argument. @param byAt the position of the argument `by` */
+function readNodes(nodes: readonly ObjectNode[], byAt?: number): readonly MemberSpecification[] {
+  const named = (mistake: string): string =>
+    `${mistake.replace(/.*RAFT_MEMBERS/, "The argument nodes").replace(`nodes[${byAt}]`, "by")}.`;
+  try {
+    return readMembers({ RAFT_MEMBERS: Array.isArray(nodes) ? nodes : [] }, (mistake) =>
+      logAccess({ event: "field_warning", reason: named(mistake) }),
+    );
+  } catch (error) {
+    throw new ApiError("invalid_parameter", named((error as Error).message));
+  }
+}
+
+async function setNodes(target: Target, nodes: readonly ObjectNode[], byAt?: number): Promise<void> {
+  const wanted = readNodes(nodes, byAt);
   refuseMoves((await clientOf(target).leaderStatus(target)).status.members, wanted);
   await placeGroup(clientOf(target), target, wanted, "replace").catch(reworded(/ force=true[^.]*\./g, ""));
 }

@@ -1,10 +1,9 @@
 /** Enters a named id in the index when a program asks for its text, so that `idFromString` finds the object later. */
 
 import { waitUntil } from "../base/runtime.ts";
-import { groupTarget } from "../../cluster/access/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { KnownData } from "../../support/known-data.ts";
-import { groupEnvironment } from "../calls/deployment.ts";
+import { classTarget, groupEnvironment } from "../calls/deployment.ts";
 import { leaveName } from "../calls/id-index.ts";
 import { giveText, idOf } from "../calls/ids.ts";
 import { afterCall } from "../sandbox/deferred-calls.ts";
@@ -22,7 +21,7 @@ export function indexedId(namespace: DurableObjectNamespace, env: object, name: 
   const enter = async (text: string): Promise<void> => {
     nextAttemptsMs.set(text, Date.now() + timeoutMs);
     await afterCall((limit) => {
-      const target = groupTarget(groupEnvironment(limit?.(namespace) ?? namespace, env), text, timeoutMs);
+      const target = classTarget(groupEnvironment(limit?.(namespace) ?? namespace, env), text, timeoutMs);
       const entered = leaveName({ ...target, hasFewCalls: limit !== undefined }, name);
       waitUntil(entered.catch(() => undefined));
       return entered;

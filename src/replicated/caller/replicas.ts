@@ -2,8 +2,8 @@
 
 import { workerEnv } from "../base/runtime.ts";
 import { afterCall, real } from "../sandbox/deferred-calls.ts";
-import { defaultTimeoutMs, groupTarget } from "../../cluster/access/target.ts";
-import { groupEnvironment } from "../calls/deployment.ts";
+import { defaultTimeoutMs } from "../../cluster/access/target.ts";
+import { classTarget, groupEnvironment } from "../calls/deployment.ts";
 import { requireName } from "../calls/id-index.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
@@ -161,7 +161,7 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
   const moveForeign = async (text: string, options?: MoveOptions): ReturnType<Moving["move"]> => {
     const name = isUnique(text)
       ? text
-      : await requireName(groupTarget(groupEnvironment(namespace, env), text, defaultTimeoutMs));
+      : await requireName(classTarget(groupEnvironment(namespace, env), text, defaultTimeoutMs));
     return name === text ? "replicated" : await sweep(namespace, locate(name).open, name, options);
   };
   const get = (which: string | DurableObjectId, options?: StubOptions): ReplicaConnections => {

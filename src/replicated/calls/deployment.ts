@@ -1,11 +1,17 @@
 /** Finds what the nodes of a replicated class need in the environment. */
 
+import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, isNamespace } from "../../env.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 
 /** The environment of a group whose nodes are objects of this class. */
 export function groupEnvironment(namespace: DurableObjectNamespace, env: object): Env {
   return { ...env, RAFT_NODE: namespace };
+}
+
+/** The target of calls that are encoded for a replicated class, whose binding the user has named. */
+export function classTarget(...args: Parameters<typeof groupTarget>): Target {
+  return { ...groupTarget(...args), machine: "class" };
 }
 
 /** What a command that runs here and now meets. */

@@ -2,12 +2,11 @@
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
-import { groupTarget } from "../../cluster/access/target.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { measure } from "../../support/size.ts";
 import { maxJsonLength } from "../codec/bounded-json.ts";
 import { needsDeploy } from "../codec/call-codec.ts";
-import { effectHosts, groupEnvironment } from "../calls/deployment.ts";
+import { classTarget, effectHosts, groupEnvironment } from "../calls/deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
@@ -155,7 +154,7 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
   if (namespace === undefined) return missing(effect.object);
   // The object may have forgotten an earlier try, and would make the call again.
   if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
-  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);
+  const target = classTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);
   const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
   const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
   try {

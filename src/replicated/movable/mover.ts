@@ -2,11 +2,11 @@
 
 import { logAccess } from "../../cluster/base/log.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
-import { groupTarget, type Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { awaitUpTo, Deadline, pause } from "../../support/time.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { type MoveRequest, requireMoveFormat, restartsToMove } from "../caller/moving.ts";
-import { groupEnvironment } from "../calls/deployment.ts";
+import { classTarget, groupEnvironment } from "../calls/deployment.ts";
 import { leaveName } from "../calls/id-index.ts";
 import { identityOf } from "../calls/ids.ts";
 import { withName } from "../calls/object-calls.ts";
@@ -327,7 +327,7 @@ export class Mover {
   }
 
   private async targetOf(name: string): Promise<Target> {
-    return groupTarget(groupEnvironment(this.namespace, this.host.env), await groupOf(name), stepTimeoutMs);
+    return classTarget(groupEnvironment(this.namespace, this.host.env), await groupOf(name), stepTimeoutMs);
   }
 }
 

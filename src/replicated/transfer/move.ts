@@ -1,10 +1,10 @@
 /** Moves the tables of a plain Durable Object into a replicated one, which takes its place. */
 
 import { workerEnv } from "../base/runtime.ts";
-import { groupTarget, type Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { nextEvent } from "../../support/observed.ts";
-import { groupEnvironment } from "../calls/deployment.ts";
+import { classTarget, groupEnvironment } from "../calls/deployment.ts";
 import { groupOf } from "../calls/object-names.ts";
 import { reconnect, unlessClosed } from "../codec/lifeline.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo, refuseWrites } from "./moved-object.ts";
@@ -85,7 +85,7 @@ async function move<Class extends Replicated | Wrapped>(
   env: object,
 ): Promise<void> {
   const destination = movedTo(ctx) ?? name;
-  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(destination), timeoutMs);
+  const target = classTarget(groupEnvironment(namespace, env), await groupOf(destination), timeoutMs);
   const depart = (): void => {
     markAsMoved(ctx, name);
     refuseWrites(ctx);

@@ -98,7 +98,11 @@ export class CallBundler {
     if (!isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
-    const lane = this.lanes.ensure(`${call.path} ${member.id}`, () => ({ latest: null, waiting: [], sender: null }));
+    const lane = this.lanes.ensure(`${call.path} ${member.id} ${call.machine}`, () => ({
+      latest: null,
+      waiting: [],
+      sender: null,
+    }));
     const nowMs = Date.now();
     const busyMs = callerOf(call).isNode ? maxAttemptMs : maxBusyMs;
     const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < busyMs;
@@ -188,11 +192,11 @@ export function isBundled(call: Omit<NodeCall, "rate">): boolean {
 /** Settles each call with its answer. Returns the outcome of those without one. */
 async function sendBundle(
   member: MemberSpecification,
-  { env, group, path, timeoutMs, from = null, isUnheard = false, isLossy = false, keepAlive }: NodeCall,
+  { env, group, path, timeoutMs, from = null, isUnheard = false, isLossy = false, keepAlive, machine }: NodeCall,
   calls: readonly WaitingCall[],
   signal: AbortSignal,
 ): Promise<CallResult> {
-  const caller = { from, isUnheard, isLossy, keepAlive };
+  const caller = { from, isUnheard, isLossy, keepAlive, machine };
   const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, ...caller };
   const deadline = new Deadline(timeoutMs);
   /** That of the answer which is arriving. */

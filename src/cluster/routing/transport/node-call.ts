@@ -7,6 +7,7 @@ import {
   type Consistency,
   internalHeader,
   internalPath,
+  type LibraryMachine,
   type NodeStatus,
   type ReadBounds,
   type Refusal,
@@ -95,6 +96,8 @@ export interface NodeCall {
   readonly group: string;
   readonly path: (typeof internalPath)[keyof typeof internalPath] | typeof memberRecord.path;
   readonly body: Uint8Array | null;
+  /** See `internalHeader.machine`. */
+  readonly machine?: LibraryMachine | undefined;
   /** Only for `status`, see `internalHeader.suspect`. Empty for no leader in particular. */
   readonly suspect?: string;
   /** Only for `status`, see `internalHeader.doubted`. */

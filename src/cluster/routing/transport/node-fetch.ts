@@ -96,6 +96,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   all[internalHeader.node] = member.id;
   all[internalHeader.timeoutMs] = String(patienceMs(call.timeoutMs));
   all[internalHeader.clock] = String(Date.now());
+  if (call.machine !== undefined) all[internalHeader.machine] = call.machine;
   if (call.consistency === "stale") all[internalHeader.consistency] = call.consistency;
   if (call.which !== undefined) {
     all[internalHeader.attempt] = encodeAttempt(call.which);

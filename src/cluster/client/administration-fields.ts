@@ -1,0 +1,18 @@
+/** Names the wrong fields of a change or a transfer before it is sent, because a leader's refusal looks like that of another version. */
+
+import { internalPath } from "../../protocol/calls.ts";
+import { readChangeRequest, readTransferRequest, unknownFields } from "../../protocol/change-requests.ts";
+import { ApiError } from "../base/errors.ts";
+import { logAccess } from "../base/log.ts";
+
+/** Throws `invalid_parameter` for what every leader would refuse. Leaders ignore unknown fields, so those are only logged. */
+export function checkFields(path: string, body: Uint8Array): void {
+  if (path !== internalPath.members && path !== internalPath.transfer) return;
+  const isChange = path === internalPath.members;
+  const read = isChange ? readChangeRequest(body) : readTransferRequest(body);
+  const unknown = unknownFields(body, isChange ? "members" : "transfer").map(
+    (field) => `The field ${field} is unknown.`,
+  );
+  if (typeof read === "string") throw new ApiError("invalid_parameter", [read, ...unknown].join(" "));
+  for (const reason of unknown) logAccess({ event: "field_warning", reason });
+}

@@ -1,0 +1,32 @@
+/** Logs what a user's state machine may do, but what mostly loses data without an error. */
+
+import { firstGuardedRules } from "../raft/entry.ts";
+import { machineTables } from "../sql/definitions.ts";
+import { folded } from "../sql/tokens.ts";
+import type { Sql, StateMachine } from "../state-machine.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
+import { log } from "./metrics/log-lines.ts";
+import type { NodeName } from "./storage/storage.ts";
+
+/** All groups of a class have the same code, and their nodes start often. So an isolate logs each reason once. */
+const logged = new BoundedMap<string, true>(100);
+
+export function warnOfTraps(machine: Partial<StateMachine>, sql: Sql, { group, node }: NodeName): void {
+  const { tables = [], rules = 0, needsRules } = machine;
+  const listed = tables.map(folded);
+  const reasons = machineTables(sql)
+    .filter((table) => !listed.includes(folded(table)))
+    .map(
+      (table) =>
+        `The table ${table} is missing from \`tables\`, so snapshots and exports leave out its rows. If it holds state, list it, or use allTables(sql).`,
+    );
+  if (rules > 0 && rules < firstGuardedRules && needsRules === undefined) {
+    reasons.push(
+      `With rules = ${rules}, older code applies newer commands after a rollback, so the nodes can get different states. Raise rules to ${firstGuardedRules} or more, where older code stops instead.`,
+    );
+  }
+  for (const reason of reasons.filter((one) => !logged.has(one))) {
+    logged.set(reason, true);
+    log({ event: "machine_warning", group, node, reason });
+  }
+}
