@@ -12,6 +12,12 @@ export const assetsBinding = "DURABLE_RAFT_ASSETS";
 /** The variable that lists those paths, as rules of `assets.run_worker_first`. */
 export const assetRulesVariable = "DURABLE_RAFT_ASSET_RULES";
 
+/** An element of the response to `POST used-groups`. */
+export interface UsedGroup {
+  readonly binding: string;
+  readonly group: string;
+}
+
 /** Whether a rule of `assets.run_worker_first` selects a path, or all paths of another rule. */
 export function covers(rule: string, path: string): boolean {
   return rule.endsWith("*") ? path.startsWith(rule.slice(0, -1)) : rule === path;

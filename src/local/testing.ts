@@ -13,7 +13,9 @@ import { emulate, variablesOf } from "./emulate.ts";
 import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
 import { classesOf, findConfiguration, hostOf, type Project, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
+import { loadSqlite } from "./state-lock.ts";
 import { TestClock } from "./test-clock.ts";
+import { UsedGroups } from "./used-groups.ts";
 
 export { reset } from "./plugin-reset.ts";
 
@@ -48,11 +50,15 @@ export interface TestClusterOptions {
 
 /** Selects a Raft group. */
 export interface GroupOptions {
-  /** A group of the store, or the name of a replicated object; by default `default`. */
+  /**
+   * A group of the store or of your state machine, or the name of a replicated object. Without it, the call takes the
+   * only group that your Worker or a client has used since the start or `reset`. It takes `default` if there is none, or
+   * if `default` is among several. With several others it throws.
+   */
   readonly group?: string;
   /**
-   * The binding of a replicated class, such as `CART`. By default `leader` asks `RAFT_NODE`, or else the first class,
-   * and `stopLeader` stops a node in each class that has an object of this name.
+   * The binding of a replicated class, such as `CART`. By default `leader` asks a binding in which the group is in
+   * use, or else `RAFT_NODE` or the first class. `stopLeader` stops a node in each class that has an object of this name.
    */
   readonly binding?: string;
 }
@@ -153,6 +159,8 @@ const readyMs = 120_000;
  * ```
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  // On an old Node, npm installs an old Wrangler, whose errors would hide the cause.
+  loadSqlite();
   const { config = findConfiguration(process.cwd()) ?? null } = options;
   const release = await build({ ...options, config });
   const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));
@@ -189,6 +197,8 @@ async function run(release: Release, place: ClusterSettings, project = release.p
       return { ...running, storeUrl: await storeAddress(started.host) };
     }
     await started.untilReady(readyMs);
+    // That was a read of `default`, which the test itself may never use.
+    await new UsedGroups().collect(started.host);
     return { ...running, storeUrl: started.host.url.origin };
   } catch (error) {
     await running.stop();
@@ -199,10 +209,14 @@ async function run(release: Release, place: ClusterSettings, project = release.p
 function testCluster(first: Running, statePath: string): TestCluster {
   let running = first;
   let clock = new TestClock();
+  let used = new UsedGroups();
   const { url } = first;
   const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
-  const leader = async (options: GroupOptions = {}): Promise<TestNode> =>
-    JSON.parse(await control(running.host, "GET", pathOf("leader", options))) as TestNode;
+  const findLeader = async (options: GroupOptions = {}): Promise<{ node: TestNode; group: string }> => {
+    const { group, binding } = await used.choose(running.host, options);
+    const query = new URLSearchParams({ exact: "", ...(binding !== undefined && { binding }) }).toString();
+    return { group, node: JSON.parse(await control(running.host, "GET", `leader/${group}?${query}`)) as TestNode };
+  };
   const stop = async (): Promise<void> => {
     await running.stop();
     rmSync(statePath, { recursive: true, force: true });
@@ -218,10 +232,11 @@ function testCluster(first: Running, statePath: string): TestCluster {
       for (const [name, value] of new Headers(init?.headers)) all.set(name, value);
       return fetch(new URL(path, url), { ...init, headers: all });
     },
-    leader,
+    leader: async (options) => (await findLeader(options)).node,
     stopLeader: async (options = {}) => {
-      const node = await leader(options);
-      await control(running.host, "POST", pathOf("nodes", options, node.id), { fault: "stopped" });
+      const { node, group } = await findLeader(options);
+      const path = `nodes/${group}/${node.id}${queryOf("binding", options.binding)}`;
+      await control(running.host, "POST", path, { fault: "stopped" });
       return node;
     },
     cutOff: async (region) => void (await control(running.host, "POST", `regions/${encodeURIComponent(region)}`)),
@@ -237,22 +252,21 @@ function testCluster(first: Running, statePath: string): TestCluster {
           ? running.release
           : await build({ ...options, config, vars: { ...options.vars, ...vars } });
       await clock.save(running);
+      // A failed restart leaves no cluster running.
+      await used.collect(running.host).catch(() => undefined);
       await running.stop();
       running = await run(release, place, clock.restoreIn(release.project));
     },
     reset: async () => {
       await stop();
       clock = new TestClock();
+      used = new UsedGroups();
       mkdirSync(statePath, { mode: 0o700 });
       running = await run(first.release, place);
     },
     stop,
     [Symbol.asyncDispose]: stop,
   };
-}
-
-function pathOf(route: string, { group = "default", binding }: GroupOptions, ...rest: readonly string[]): string {
-  return [route, group, ...rest].map(encodeURIComponent).join("/") + queryOf("binding", binding);
 }
 
 function queryOf(name: string, value: string | undefined): string {

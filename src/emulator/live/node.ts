@@ -1,9 +1,10 @@
 /** Puts a class of nodes on a network that the live page and tests can watch and disturb. */
 
 import type { Env } from "../../env.ts";
+import { machinePaths } from "../../node/calls/client-calls.ts";
 import { runningNode } from "../../node/replicated-object.ts";
 import { decodeFrame } from "../../node/transport/frame.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../protocol/calls.ts";
 import { readBody } from "../../protocol/short-body.ts";
 import type { Message } from "../../raft/message.ts";
 import { ClassObject } from "../../replicated/class-object.ts";
@@ -35,6 +36,7 @@ export function liveNode(Node: NodeClass): NodeClass {
       }
       // Without a node's headers this counts as no response.
       if (isOutOfReach(this.ctx.id)) return new Response(null, { status: 503 });
+      this.#noteUse(request);
       const response = await super.fetch(request);
       this.#showLog();
       return response;
@@ -42,6 +44,13 @@ export function liveNode(Node: NodeClass): NodeClass {
 
     override async alarm(info?: AlarmInvocationInfo): Promise<void> {
       if (!stage.isStopped(this.ctx.id)) await super.alarm(info);
+    }
+
+    #noteUse({ url, headers }: Request): void {
+      const path = url.slice(internalOrigin.length);
+      if (!machinePaths.has(path) && (path !== internalPath.confirm || stage.leaderSearches > 0)) return;
+      const [group, node] = [headers.get(internalHeader.group), headers.get(internalHeader.node)];
+      if (group !== null && node !== null) stage.usedObjects.set(this.ctx.id.toString(), { group, node });
     }
 
     /** @param isLast whether the node is being stopped. The page may be opened later, and then shows this log */

@@ -1,5 +1,7 @@
 /** Holds the messages between the nodes, and the faults that the live page or a test has caused. */
 
+import { BoundedMap } from "../../support/bounded-map.ts";
+
 export interface SeenMessage {
   /** Counts all messages. */
   readonly number: number;
@@ -15,6 +17,8 @@ export interface SeenMessage {
 export type Fault = "stopped" | "cut" | "slow";
 
 const keptMessages = 500;
+/** Only tests empty the list, and a local cluster can run for days. */
+const maxUsedObjects = 10_000;
 /** The page counts as closed when it has not asked for this long. */
 const watchMs = 3000;
 export const slowMs = 150;
@@ -31,6 +35,10 @@ class Stage {
   /** One-way delays between regions, by the names of both. */
   delayMs: (from: string, to: string) => number = () => 0;
   isPlainObjectStopped = false;
+  /** How many calls of a test are looking for a leader. Unlike the application's, their confirmations are no use of a group. */
+  leaderSearches = 0;
+  /** By their ids, the objects that the application has used since a test last asked. */
+  readonly usedObjects = new BoundedMap<string, { readonly group: string; readonly node: string }>(maxUsedObjects);
   /** Returns the faults of the network, if the cluster runs under its rules. */
   networkFaults: () => unknown = () => undefined;
 

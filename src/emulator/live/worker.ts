@@ -5,14 +5,15 @@ import { unauthorized } from "../../api/auth/caller.ts";
 import { errorResponse } from "../../api/respond.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { groupTarget } from "../../cluster/access/target.ts";
-import { type Env, isGroupName, localObjectBinding, readMembers } from "../../env.ts";
+import { type Env, isGroupName, localObjectBinding, nodesOf, readMembers, systemGroup } from "../../env.ts";
 import { mountedPaths } from "../../mount.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
 import { groupEnvironment } from "../../replicated/calls/deployment.ts";
+import { isIndexGroup } from "../../replicated/calls/id-index.ts";
 import { groupOf } from "../../replicated/calls/object-names.ts";
-import { controlPath, earlierPath } from "../control-path.ts";
+import { controlPath, earlierPath, type UsedGroup } from "../control-path.ts";
 import { type Handlers, handlersOf, nodeBindings, type Subject } from "../emulation.ts";
 import { applicationFirst, fromAssets, isExactControl } from "./earlier-routes.ts";
 import { seenLogs } from "./logs.ts";
@@ -43,6 +44,7 @@ export const routes = new Map<string, (call: Call) => Response | Promise<Respons
   ["POST plain", togglePlainObject],
   ["GET mount", () => new Response([...mountedPaths][0] ?? "")],
   ["GET leader", findLeader],
+  ["POST used-groups", takeUsedGroups],
   ["POST regions", cutOff],
   ["DELETE faults", heal],
   ["POST cron", runCron],
@@ -147,10 +149,26 @@ function togglePlainObject(): Response {
   return done();
 }
 
-/** Wakes the group, and waits until it has a leader. */
+/** Returns the groups that the application has used since the last call, without the library's own. */
+function takeUsedGroups({ env, subject }: Call): Response {
+  const used = [...stage.usedObjects].filter(([, { group }]) => group !== systemGroup && !isIndexGroup(group));
+  stage.usedObjects.clear();
+  const groups = nodeBindings(subject).flatMap((binding): UsedGroup[] => {
+    const nodes = nodesOf(groupEnvironment(Reflect.get(env, binding) as DurableObjectNamespace, env));
+    const found = used.filter(([id, { group, node }]) => String(nodes.idFromName(objectName(group, node))) === id);
+    return found.map(([, { group }]) => ({ binding, group }));
+  });
+  return Response.json(groups);
+}
+
+/** Wakes the group, and waits until it has a leader. With `?exact`, the name may already be the hash of an object's name. */
 async function findLeader(call: Call): Promise<Response> {
-  const target = groupTarget(groupEnvironmentOf(call), await groupOf(call.operands[0] ?? ""), leaderTimeoutMs);
-  const { id, members } = (await new ClusterClient().leaderStatus(target)).status;
+  const [name = ""] = call.operands;
+  const group = new URL(call.request.url).searchParams.has("exact") ? name : await groupOf(name);
+  const target = groupTarget(groupEnvironmentOf(call), group, leaderTimeoutMs);
+  stage.leaderSearches += 1;
+  const found = new ClusterClient().leaderStatus(target).finally(() => (stage.leaderSearches -= 1));
+  const { id, members } = (await found).status;
   return Response.json({ id, region: members.find((member) => member.id === id)?.locationHint ?? null });
 }
 

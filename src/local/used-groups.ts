@@ -1,0 +1,45 @@
+/** Finds the group that a test means, because a fault in any other group would let the test pass without proving anything. */
+
+import type { UsedGroup } from "../emulator/control-path.ts";
+import { groupOf } from "../replicated/calls/object-names.ts";
+import { type Address, control } from "./control.ts";
+
+interface Choice {
+  readonly group?: string | undefined;
+  readonly binding?: string | undefined;
+}
+
+const maxNamed = 5;
+
+/** The groups that the application has read or written. The Worker forgets them in a restart. */
+export class UsedGroups {
+  private readonly known = new Map<string, UsedGroup>();
+  private collected: Promise<unknown> = Promise.resolve();
+
+  /** The Worker reports each group once, so a call also waits for the response to an earlier one. */
+  async collect(host: Address): Promise<void> {
+    const response = this.collected.then(async () => {
+      const groups = JSON.parse(await control(host, "POST", "used-groups")) as readonly UsedGroup[];
+      for (const one of groups) this.known.set(`${one.binding} ${one.group}`, one);
+    });
+    this.collected = response.catch(() => undefined);
+    await response;
+  }
+
+  /** Returns the name of the group, which is a hash for some objects. Throws if several could be meant. */
+  async choose(host: Address, { group: name, binding }: Choice): Promise<Choice & { readonly group: string }> {
+    await this.collect(host);
+    const used = [...this.known.values()].filter((one) => binding === undefined || one.binding === binding);
+    const group = name === undefined ? onlyGroup([...new Set(used.map((one) => one.group))]) : await groupOf(name);
+    const found = used.filter((one) => one.group === group);
+    return found.find((one) => one.binding === "RAFT_NODE") ?? found[0] ?? { group, binding };
+  }
+}
+
+function onlyGroup(groups: readonly string[]): string {
+  const [first = "default"] = groups;
+  if (groups.includes("default")) return "default";
+  if (groups.length <= 1) return first;
+  const named = groups.toSorted().slice(0, maxNamed).join(", ") + (groups.length > maxNamed ? " and others" : "");
+  throw new Error(`Several groups are in use: ${named}. Say which one you mean, with { group: "…" }.`);
+}
