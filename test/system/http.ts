@@ -123,6 +123,8 @@ interface ResponseOptions {
 export class VirtualResponse extends Message {
   readonly status: number;
   readonly webSocket: ClientSocket | null;
+  /** The request to a Worker that lasts as long as this stream. */
+  sender: { onSent(): void; onCancel(): void } | null = null;
 
   constructor(content: Content = null, { status = 200, headers, webSocket = null }: ResponseOptions = {}) {
     super(content, headers);

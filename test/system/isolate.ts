@@ -1,12 +1,12 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
-import { limits } from "../../src/emulator/network/rules.ts";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
+import { currentRequest } from "../fuzz/durable-object.ts";
 import { type Callee, connectionLost, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
-import { Invocation } from "./invocation.ts";
 import { Actor, type Timeline } from "./timeline.ts";
+import { WorkerRequest } from "./worker-request.ts";
 
 type App = Pick<ReturnType<typeof createApp>, "fetch">;
 
@@ -38,13 +38,21 @@ export class Isolate implements Callee, Server {
   serve(request: VirtualRequest, depth: number): Promise<VirtualResponse> {
     const { timeline } = this;
     if (timeline.rules === null) return this.fetch(request);
-    const invocation = new Invocation();
+    const invocation = new WorkerRequest(timeline);
     invocation.received(depth);
+    const disconnect = (): void => {
+      if (!this.actor.alive) return;
+      timeline.current = this.actor;
+      invocation.disconnect();
+    };
+    const release = (): void => timeline.afterEvent(() => invocation.release());
+    request.signal.addEventListener("abort", disconnect);
+    Object.assign(request, { signal: invocation.disconnection.signal });
     return timeline.request.run(invocation, async () => {
       const response = await this.fetch(request);
-      // A stream keeps its request open.
-      const isOver = response.bytes !== null && response.webSocket === null;
-      if (isOver) invocation.endsAtMs = timeline.nowMs + limits.workAfterResponseMs.value;
+      // A stream or a WebSocket keeps its request open.
+      if (response.bytes === null) response.sender = { onSent: release, onCancel: disconnect };
+      else if (response.webSocket === null) release();
       return response;
     });
   }
@@ -62,8 +70,11 @@ export class Isolate implements Callee, Server {
   }
 }
 
-/** Work continues after its request, until its isolate ends or the rules of the network end it. */
-const ownContext = { waitUntil: () => {}, passThroughOnException: () => {} } as unknown as ExecutionContext;
+/** Without the rules of the network, work continues after its request until its isolate ends. */
+const ownContext = {
+  waitUntil: (work: Promise<unknown>) => currentRequest.waitUntil(work),
+  passThroughOnException: () => {},
+} as unknown as ExecutionContext;
 export const platformContext = Object.create(ownContext, {
   [Symbol.toStringTag]: { value: "ExecutionContext" },
 }) as ExecutionContext;

@@ -13,8 +13,8 @@ import { sourceOf } from "../support/guard-mutants.ts";
 import { projectPath } from "../support/source-tree.ts";
 import type { VirtualResponse } from "../system/http.ts";
 import { Actor, type Timeline } from "../system/timeline.ts";
+import { WorkerRequest } from "../system/worker-request.ts";
 import { withLength } from "./transports.ts";
-import { WorkerRequest } from "./worker-request.ts";
 import type { World } from "./world.ts";
 
 type Modules = typeof Client & typeof Middleware & typeof Outlive & { readonly Hono: typeof Hono };

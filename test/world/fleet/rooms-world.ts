@@ -7,7 +7,7 @@ import { exchange } from "../../system/exchange.ts";
 import { Actor } from "../../system/timeline.ts";
 import { type Place, placesOf } from "../map.ts";
 import type { Meter } from "../meter.ts";
-import { WorkerRequest } from "../worker-request.ts";
+import { WorkerRequest } from "../../system/worker-request.ts";
 import { World } from "../world.ts";
 import { hosting, PlainNamespace } from "./plain-objects.ts";
 import { PlainRoom } from "./room.ts";

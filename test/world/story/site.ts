@@ -2,11 +2,9 @@
 
 import { hash } from "node:crypto";
 import type { Command } from "commander";
-import { vi } from "vitest";
 import { createApp } from "../../../src/app.ts";
 import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
-import { Output } from "../../../src/cli/terminal/output.ts";
 import { connect, type ConnectOptions, type RaftClient } from "../../../src/client/index.ts";
 import { type Layout, presets } from "../../../src/config/defaults.ts";
 import type { Env } from "../../../src/env.ts";
@@ -22,6 +20,7 @@ import { maxDeferralMs, type StoredObject } from "../../system/object.ts";
 import { ObjectSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";
 import { usualSettings, World } from "../world.ts";
+import { SimulatedProcess } from "./process.ts";
 import { type Binding, bindings, classesOn, type Room, roomOf } from "./rooms.ts";
 
 export type Strategy = "deferred" | "immediate";
@@ -88,17 +87,6 @@ interface SiteSettings {
 const url = "http://localhost";
 const rootToken = "root";
 
-/** A command listens for signals until its process ends, but this process runs many commands. */
-function restoringSignals(): Disposable {
-  const before = (["SIGINT", "SIGTERM", "SIGHUP"] as const).map((name) => [name, process.listeners(name)] as const);
-  const restore = (): void => {
-    for (const [name, kept] of before) {
-      for (const listener of process.listeners(name)) if (!kept.includes(listener)) process.off(name, listener);
-    }
-  };
-  return { [Symbol.dispose]: restore };
-}
-
 export class Site extends World {
   readonly name: string;
   /** The code of each part, once its deploy is complete. */
@@ -109,6 +97,8 @@ export class Site extends World {
   private readonly classNodes = new Map<string, Binding>();
   /** Tenants and the operator call from here. */
   private readonly office = new Actor("@weur.office");
+  /** The commands that are running. */
+  private readonly processes = new Set<SimulatedProcess>();
   private serving: { readonly isolate: Isolate; readonly env: Env };
 
   constructor({ seed, name, code, bucket, usage, isClosed, format, layout = presets.europe }: SiteSettings) {
@@ -207,28 +197,38 @@ export class Site extends World {
   /**
    * Runs a command with `API_TOKEN`, and returns what it has printed. Throws unless it exits with 0.
    *
+   * @param line its words, or a text with spaces between them
    * @param beforeRequest each request of the command waits for it
    */
-  async raftctl(line: string, beforeRequest?: () => Promise<unknown>): Promise<string> {
-    using _ = vi.spyOn(globalThis, "fetch").mockImplementation(async (to, init) => {
-      if (beforeRequest) await beforeRequest();
-      return await this.fetch(to as string, init ?? {});
+  async raftctl(line: string | readonly string[], beforeRequest?: () => Promise<unknown>): Promise<string> {
+    const words = typeof line === "string" ? line.split(" ") : line;
+    const running = new SimulatedProcess({
+      sleep: (durationMs) => this.sleep(durationMs),
+      fetch: async (to, init) => {
+        if (beforeRequest) await beforeRequest();
+        return await this.fetch(to, init);
+      },
     });
-    using write = vi.spyOn(Output.prototype, "write").mockResolvedValue();
-    using note = vi.spyOn(Output.prototype, "note").mockReturnValue();
-    using __ = this.waitingForFiles();
-    using _signals = restoringSignals();
-    const program = createProgram().hook("preAction", (___, command) => this.record(command));
-    const said = (): string => [...write.mock.calls, ...note.mock.calls].map(([text]) => String(text)).join("\n");
-    await program
-      .parseAsync(`${line} --url ${url} --token ${rootToken}`.split(" "), { from: "user" })
-      .catch((error: unknown) => {
-        throw new Error(`raftctl ${line} exits with ${exitCodeOf(error)}: ${String(error)}\n${said()}`);
-      });
-    return said();
+    using _ = this.waitingForFiles();
+    const program = createProgram().hook("preAction", (__, command) => this.record(command));
+    this.processes.add(running);
+    try {
+      await running.run(() => program.parseAsync([...words, "--url", url, "--token", rootToken], { from: "user" }));
+      return running.said;
+    } catch (error) {
+      throw new Error(`raftctl ${words.join(" ")} exits with ${exitCodeOf(error)}: ${String(error)}\n${running.said}`);
+    } finally {
+      this.processes.delete(running);
+    }
+  }
+
+  /** Interrupts the commands that are running. */
+  pressControlC(): void {
+    for (const running of this.processes) running.interrupt();
   }
 
   override close(): void {
+    for (const running of this.processes) running.end();
     const statement = "SELECT key, length(value) AS bytes FROM kv_revisions WHERE version > 0";
     for (const { name, sql } of this.objects.values()) {
       const hasKeys =

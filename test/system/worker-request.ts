@@ -1,8 +1,8 @@
 /** The life of a request to a Worker, which the platform ends at any await when its caller has left. */
 
 import { limits } from "../../src/emulator/network/rules.ts";
-import { Invocation } from "../system/invocation.ts";
-import type { Timeline } from "../system/timeline.ts";
+import { Invocation } from "./invocation.ts";
+import type { Timeline } from "./timeline.ts";
 
 export class WorkerRequest extends Invocation {
   override readonly onEnd = new Set<() => void>();
@@ -28,6 +28,10 @@ export class WorkerRequest extends Invocation {
 
   get hasEnded(): boolean {
     return this.timeline.nowMs >= this.endsAtMs;
+  }
+
+  override received(depth: number): () => void {
+    return this.slots.received(depth);
   }
 
   override waitUntil(work: Promise<unknown>): void {
