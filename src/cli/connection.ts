@@ -8,6 +8,7 @@ import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { networkFailure } from "./network/failure.ts";
 import { proxyFor } from "./network/proxy.ts";
+import { restoreCommandOf } from "./restore/advised-command.ts";
 import { parseResponse } from "./raft-json.ts";
 import { RaftStore } from "./raft-store.ts";
 import { fetchWithServiceToken, serviceTokenHeaders } from "./service-token.ts";
@@ -262,6 +263,12 @@ export function withOptions(error: RaftError): RaftError {
 
 /** Like `withOptions`, for a warning of the server. */
 export function inOwnWords(message: string): string {
+  // A request can contain a user's prefix, which must stay as it is.
+  const parts = message.split(/`(POST \/v1\/groups\/[^\s/]+\/restore\?[^\s`]+)`/);
+  return parts.map((part, at) => (at % 2 === 0 ? withOwnNames(part) : `\`${restoreCommandOf(part)}\``)).join("");
+}
+
+function withOwnNames(message: string): string {
   return message
     .replace("accept_loss=true", "--accept-loss")
     .replaceAll(/\bformat=(?=lines|workers-kv|consul|etcd)/g, "--format ")
@@ -270,7 +277,6 @@ export function inOwnWords(message: string): string {
     .replace(" GET /v1/token shows what you may do.", "")
     .replace("GET /cluster", "`raftctl status`")
     .replace("former=true", "--former")
-    .replace("into itself with time=", "into itself with --time ")
     .replaceAll("repeat with revision=", "repeat with --revision ")
     .replace("allow_empty=true", "--allow-empty")
     .replace("use another Idempotency-Key", "leave out --continue")

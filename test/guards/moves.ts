@@ -3,6 +3,7 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [moves, rollbacks] = ["world/moves/moves", "world/moves/rollbacks"];
+const [repetition, unfinished] = ["backup/restore/repetition", "world/moves/unfinished"];
 const [execute, undone] = ["backup/restore/execute", "kv/store/idempotency/undone-writes"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -38,7 +39,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     rollbacks,
     "for weeks",
   ],
-  "repetition takes a part": ["backup/restore/plan", "repeated === undefined", "true", rollbacks, "for weeks"],
+  "repetition takes a part": [repetition, "begun === null ||", "true ||", rollbacks, "for weeks"],
   "source of an unfinished restore expires": [
     "backup/archive/schedule",
     "hasState(backup, state)",
@@ -67,7 +68,19 @@ export const guards: Readonly<Record<string, Guard>> = {
     moves,
     "source has changed",
   ],
-  "repetition guesses": ["backup/restore/plan", "if (hasLaterWrites)", "if (false)", rollbacks, "for weeks"],
+  "write to private keys is no second state": [
+    "backup/restore/plan",
+    "await refuseTwoStates(request, unfinished, archive, moment);",
+    `const { pagesOf } = await import("../export/export.ts");
+    const { value: items } = await pagesOf(store, new Uint8Array(0), {}).next();
+    const last = (items ?? []).toSorted((one, other) => other.modRevision - one.modRevision)[0];
+    if (last?.key[0] !== 0x5f) await refuseTwoStates(request, unfinished, archive, moment);`,
+    unfinished,
+    "private keys alone",
+  ],
+  "failed repetition ends its restore": ["backup/restore/progress", " || isRepeated", "", unfinished, "fails before"],
+  "advice leaves out the prefix": [repetition, "only: escaped(only),", "", unfinished, "a neighbour's write"],
+  "advice has the options of another restore": [repetition, "textOf(begun,", "textOf(request,", unfinished, "named"],
   "refused restore decides later": [
     "backup/restore/progress",
     "?.mayHaveEffect !== false",

@@ -191,7 +191,9 @@ async function restoreTenant(
     const hint = hasOwn
       ? `To restore from its partitions, add --partitions ${partitions.length}.`
       : "--partitions selects the source. To restore from the ordinary group, omit it.";
-    if (flags.allowEmpty !== true && !hasKeys(await restore({ ...flags, exact: false, dryRun: true }))) {
+    // The first attempt has passed this check, and a later backup may lack the keys.
+    const isChecked = flags.allowEmpty === true || flags.continue !== undefined;
+    if (!isChecked && !hasKeys(await restore({ ...flags, exact: false, dryRun: true }))) {
       throw new CliError(`The backup of ${from.connection.group} has no such keys.`, exitCode.unmet, hint);
     }
     if (hasOwn) source.output.note(`The source is the ordinary group ${from.connection.group}. ${hint}`, "yellow");

@@ -114,7 +114,7 @@ const scenes: Readonly<Record<FindingCode, Scene>> = {
   restore_unfinished: [
     (world) => {
       const store = new StoreClient(new ClusterClient(), groupTarget(world.envOf("@weur.trigger"), "default"));
-      const record = { prefix: 0, request: 1, revision: 1, timeMs: Date.now(), stopped: 0 };
+      const record = { prefix: 0, request: 1, revision: 1, timeMs: Date.now(), command: 1 };
       return changeRecords(store, (marks) => adding(marks, "unfinished", record));
     },
   ],

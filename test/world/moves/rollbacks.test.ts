@@ -4,7 +4,6 @@ import { expect, test, vi } from "vitest";
 import { Importer } from "../../../src/backup/import/import.ts";
 import type { RaftClient, RaftError } from "../../../src/client/index.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
-import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { Random } from "../../sim/random.ts";
 import type { Site } from "../story/site.ts";
 import { hour } from "../world.ts";
@@ -82,26 +81,19 @@ test("the retry of a deletion between any two bounds fails if a rollback has bro
     }
   }));
 
-/**
- * Deletes twelve saved keys, restores five of them, and lets the cron trigger save that state.
- *
- * @param crashes keeps the restore from recording where it has stopped
- */
-async function interrupt(site: Site, query: string, crashes = false): Promise<RaftClient> {
+/** Deletes twelve saved keys, restores five of them, and lets the cron trigger save that state. */
+async function interrupt(site: Site, query: string): Promise<RaftClient> {
   const raft = await newGroup(site, "shop");
   await raft.txn({ success: Array.from({ length: 12 }, (_, at) => ({ put: { key: `acme/${at}`, value: "" } })) });
   await site.raftctl("--group shop backup");
   await raft.deleteMany({ prefix: "acme/" });
   const { add } = Importer.prototype;
-  using reads = vi.spyOn(StoreClient.prototype, "query");
   using _ = vi.spyOn(Importer.prototype, "add").mockImplementation(async function (this: Importer, entries) {
     await add.call(this, entries.slice(0, 5));
     await this.flush();
-    if (crashes) reads.mockRejectedValue(new ApiError("unavailable", "The Worker has ended."));
     throw new ApiError("store_full", "The store is full.");
   });
   expect(await site.ask("weur", "POST", `groups/shop/restore?into=shop${query}`)).toHaveProperty("status", 507);
-  reads.mockRestore();
   await site.trigger();
   return raft;
 }
@@ -109,62 +101,23 @@ async function interrupt(site: Site, query: string, crashes = false): Promise<Ra
 const statusOf = (site: Site): Promise<string> => site.raftctl("status --all").catch(String);
 
 test.each([
-  ["", "", true],
-  [" --only acme/ --exact --yes", "&only=acme/&exact=true", false],
-])(
-  "status names an unfinished restore%s for weeks, until a repetition has restored all keys",
-  (flags, query, hasLaterWrites) =>
-    atSite(async (site) => {
-      const raft = await interrupt(site, query);
-      for (const hours of [25, 32 * 24]) {
-        await site.sleep(hours * hour);
-        await raft.put("other", "");
-        expect(await site.trigger()).toBeNull();
-        expect(await statusOf(site)).toContain("has not finished");
-      }
-      // The key `other` is among the restored ones only without `--only`. Then the command can mean either state.
-      const said = await site.raftctl(restore + flags).catch(String);
-      expect(said).toMatch(
-        hasLaterWrites ? /repeat with --revision 2\..*repeat with --revision 6\./ : /takes the same state/,
-      );
-      expect((await contentOf(raft, "acme/")).size).toBe(hasLaterWrites ? 5 : 12);
-      if (hasLaterWrites) await site.raftctl(`${restore} --revision 2`);
-      expect((await contentOf(raft, "acme/")).size).toBe(12);
-      expect(await statusOf(site)).not.toContain("has not finished");
-    }),
-);
-
-test("a half-done restore that is repeated at once takes its first state, although its part has been backed up", () =>
+  ["", ""],
+  [" --only acme/ --exact --yes", "&only=acme/&exact=true"],
+])("status names an unfinished restore%s for weeks, until a repetition has restored all keys", (flags, query) =>
   atSite(async (site) => {
-    const raft = await interrupt(site, "");
-    expect(await site.raftctl(restore)).toContain("takes the same state");
+    const raft = await interrupt(site, query);
+    for (const hours of [25, 32 * 24]) {
+      await site.sleep(hours * hour);
+      await raft.put("other", "");
+      expect(await site.trigger()).toBeNull();
+      expect(await statusOf(site)).toContain("has not finished");
+    }
+    await expect(site.raftctl(restore + flags)).rejects.toThrow(/--revision 2`.*--revision 6`/);
+    expect((await contentOf(raft, "acme/")).size).toBe(5);
+    await site.raftctl(`${restore}${flags} --revision 2`);
     expect((await contentOf(raft, "acme/")).size).toBe(12);
-  }));
-
-const afterCrash: Readonly<Record<string, readonly [(raft: RaftClient) => Promise<unknown>, boolean]>> = {
-  nothing: [() => Promise.resolve(), true],
-  "a put outside the prefix": [(raft) => raft.put("other", "1"), true],
-  "a put of the saved value": [(raft) => raft.put("acme/9", ""), true],
-  "a put of another value": [(raft) => raft.put("acme/0", "900"), false],
-  "a put with other metadata": [(raft) => raft.put("acme/0", "", { metadata: { paid: true } }), false],
-  "a put of a new key": [(raft) => raft.put("acme/50", ""), false],
-  "a put of a new last key": [(raft) => raft.put("acme/z", ""), false],
-  "the deletion of a restored key": [(raft) => raft.delete("acme/0"), false],
-};
-
-test.each(Object.entries(afterCrash))(
-  "a restore that has crashed, followed by %s and a backup, is finished only if that loses no write",
-  (_, [write, isFinished]) =>
-    atSite(async (site) => {
-      const raft = await interrupt(site, "&only=acme/", true);
-      await write(raft);
-      await site.raftctl("--group shop backup");
-      const before = await contentOf(raft, "acme/");
-      const said = await site.raftctl(`${restore} --only acme/`).catch(String);
-      expect(said).toMatch(isFinished ? /takes the same state/ : /repeat with --revision 2\./);
-      const saved = new Map(Array.from({ length: 12 }, (__, at) => [`acme/${at}`, ""]));
-      expect(await contentOf(raft, "acme/")).toEqual(isFinished ? saved : before);
-    }),
+    expect(await statusOf(site)).not.toContain("has not finished");
+  }),
 );
 
 test("a restore that wrote nothing does not make a later one take the old backup", () =>

@@ -1,0 +1,102 @@
+/**
+ * Recognizes the unfinished attempts of a restore in the records of its target.
+ *
+ * Suppose that a restore of revision 900 is interrupted, and the cron trigger then saves revision 905. The same command
+ * may now be meant to finish that restore, because revision 905 lacks keys. It may also be meant to undo that restore, or
+ * a later mistake, and revision 900 lacks the writes since then. Nothing in the group tells these apart, so the restore
+ * is refused, with a whole request for each state.
+ */
+
+import { ApiError } from "../../cluster/base/errors.ts";
+import { digestOf, type StoredRecord } from "../../kv/restore-records.ts";
+import type { Archive } from "../archive/archive.ts";
+import { hasState, type Moment } from "../archive/backup.ts";
+import type { RestoreRequest } from "./plan.ts";
+
+type Unfinished = StoredRecord<"unfinished">;
+
+/** The ways in which a restore can treat the keys of its target. */
+const modes = [
+  { exact: false, ifAbsent: false, allowsEmpty: false },
+  { exact: false, ifAbsent: true, allowsEmpty: false },
+  { exact: true, ifAbsent: false },
+];
+
+/** The fields of a record that identify a request. */
+export function digestsOf({ from, wanted, choices }: RestoreRequest): Pick<Unfinished, "request" | "command"> {
+  const { only, prefix, exact, ifAbsent } = choices;
+  const digestWith = (...rest: unknown[]): number =>
+    digestOf(new TextEncoder().encode(JSON.stringify([from.group, digestOf(only), digestOf(prefix), ...rest])));
+  return { request: digestWith(exact && wanted), command: digestWith(exact, ifAbsent) };
+}
+
+/**
+ * Returns the request with the mode of the record's restore, or null if that has another source or other prefixes. A record of
+ * an earlier release has no mode, or still that of its slot's previous record.
+ */
+function begunAs(record: Unfinished, request: RestoreRequest): RestoreRequest | null {
+  const variants = modes.map((mode) => ({ ...request, choices: { ...request.choices, ...mode } }));
+  const begun = [request, ...variants].find((one) => digestsOf(one).command === record.command);
+  return begun ?? (digestsOf(request).request === record.request ? request : null);
+}
+
+export function isOfRequest(record: Unfinished, request: RestoreRequest): boolean {
+  return begunAs(record, request) === request;
+}
+
+export function isAttemptOf(record: Unfinished, request: RestoreRequest, { revision }: Moment): boolean {
+  return record.revision === revision && isOfRequest(record, request);
+}
+
+/** Throws if an unfinished restore of the same keys from the same source has another state than the newest one. */
+export async function refuseTwoStates(
+  request: RestoreRequest,
+  records: readonly Unfinished[],
+  archive: Archive,
+  newest: Moment,
+): Promise<void> {
+  for (const record of records.toReversed()) {
+    const begun = begunAs(record, request);
+    if (begun === null || record.revision === newest.revision) continue;
+    // Before it continues an exact restore of partitions, raftctl looks for keys with a dry run that is not exact.
+    if (request.choices.dryRun && begun !== request) continue;
+    const isSaved = (await archive.list()).some((one) => one.after === null && hasState(one, record));
+    // The record is of a restore from the group's own backups.
+    if (!isSaved && archive.isFormer) continue;
+    const cause = `A restore of ${stateOf(record)} has not finished, and the latest backup has ${stateOf(newest)}.`;
+    const orLatest = `To restore the latest backup, which may lack keys, run ${textOf(request, archive, newest)}.`;
+    const gone =
+      "The first state has been deleted, or is among the backups of a deleted group, which need former=true.";
+    if (!isSaved) throw new ApiError("not_found", `${cause} ${gone} ${orLatest}`);
+    const finish = `To finish that restore, which can undo later writes, run ${textOf(begun, archive, record)}.`;
+    throw new ApiError("not_confirmed", `${cause} ${finish} ${orLatest}`);
+  }
+}
+
+function stateOf({ revision, timeMs }: Omit<Moment, "backup">): string {
+  return `revision ${revision} from ${new Date(timeMs).toISOString()}`;
+}
+
+/** raftctl turns this text into its own command. */
+function textOf({ from, into, choices }: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
+  const { only, prefix, exact, allowsEmpty, ifAbsent, leaseTtlMs, dryRun } = choices;
+  const parameters = {
+    into: into.group,
+    only: escaped(only),
+    prefix: prefix.join() !== only.join() && escaped(prefix),
+    exact,
+    allow_empty: allowsEmpty,
+    if_absent: ifAbsent,
+    lease_ttl: leaseTtlMs !== null && `${leaseTtlMs}ms`,
+    former: archive.isFormer,
+    dry_run: dryRun,
+    revision: state.revision,
+  };
+  const query = Object.entries(parameters).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
+  return `\`POST /v1/groups/${from.group}/restore?${query.join("&")}\``;
+}
+
+function escaped(bytes: Uint8Array): string {
+  const percent = (char: string): string => `%${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return String.fromCharCode(...bytes).replaceAll(/[^\w./:-]/g, percent);
+}

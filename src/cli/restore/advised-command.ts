@@ -1,0 +1,23 @@
+/** Turns a restore that the server advises into a command that can be pasted into a shell. */
+
+/** The options without a value. The advice is a choice already, so `--exact` need not ask. */
+const options: Readonly<Record<string, string>> = {
+  exact: "--exact --yes",
+  if_absent: "--keep-existing",
+  allow_empty: "--allow-empty",
+  former: "--former",
+  dry_run: "--dry-run",
+};
+
+/** Returns the request itself if a prefix is not text, because raftctl has no option for such a prefix. */
+export function restoreCommandOf(request: string): string {
+  const [, group = "", query = ""] = /^POST \/v1\/groups\/(.+)\/restore\?(.+)$/.exec(request) ?? [];
+  const parameters = [...new URLSearchParams(query)];
+  if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return request;
+  const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${quoted(value)}`);
+  return `raftctl --group ${quoted(group)} restore ${words.join(" ")}`;
+}
+
+function quoted(word: string): string {
+  return /^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+}
