@@ -33,16 +33,18 @@ export interface Recovery {
   readonly node: string;
   /** Whether to go on although another node has a newer log, or knows that the survivor was removed. */
   readonly force: boolean;
+  /** Any query of the target's `machine`. */
+  readonly probe: Uint8Array;
 }
 
 /** Throws an `ApiError` if a majority responds. */
 export async function recoverGroup(
   cluster: ClusterClient,
   target: Target,
-  { node, force }: Recovery,
+  { node, force, probe }: Recovery,
 ): Promise<Partial<RecoverAnswer> & Pick<NodeAnswer, "position">> {
   const proofMs = Math.min(target.timeoutMs / 2, maxProofMs);
-  const read = cluster.confirm({ ...target, timeoutMs: proofMs });
+  const read = proveAlive(cluster, { ...target, timeoutMs: proofMs }, probe);
   // Other errors, such as `overloaded`, come from a group that is alive.
   const proof = read.catch(ignoring("no_leader", "timeout", "unavailable"));
   // A short timeout must not make living nodes look lost.
@@ -99,6 +101,12 @@ export async function recoverGroup(
   const answer = (parseJson(attempt.body) ?? {}) as Partial<RecoverAnswer>;
   if (answer.groupId === undefined) throw notUnderstood({ position: attempt.position });
   return { ...answer, position: attempt.position };
+}
+
+/** A user's state machine must not get the library's query, so its leader only confirms that it leads. */
+async function proveAlive(cluster: ClusterClient, target: Target, probe: Uint8Array): Promise<NodeAnswer> {
+  const read = target.machine && (await cluster.query(target, probe).catch(ignoring("misconfigured")));
+  return read ?? (await cluster.confirm(target));
 }
 
 interface Search {

@@ -12,6 +12,7 @@ import { readMembers } from "../../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../../protocol/membership.ts";
 import { exportObject } from "../transfer/whole-export.ts";
+import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf, reworded } from "../calls/object-calls.ts";
 import { getStream, putStream } from "../transfer/bucket.ts";
 import { exportStream } from "../transfer/export-stream.ts";
@@ -99,9 +100,11 @@ export function adminOf(using: <Result>(work: (target: Target) => Promise<Result
         if (confirm !== recoveryConfirmation) {
           throw new ApiError("not_confirmed", `Confirm the loss with { confirm: "${recoveryConfirmation}" }.`);
         }
-        await recoverGroup(clientOf(target), target, { node, force: force === true }).catch(
-          reworded(/force=true/g, "{ force: true }"),
-        );
+        await recoverGroup(clientOf(target), target, {
+          node,
+          force: force === true,
+          probe: encodeCall({ method: "", args: [] }),
+        }).catch(reworded(/force=true/g, "{ force: true }"));
       }),
   };
 }
