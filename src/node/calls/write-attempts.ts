@@ -1,7 +1,9 @@
 /** Decides whether a leader proposes an attempt of a write, so that no retry applies the write twice. */
 
 import { type Attempt, type CallOutcome, keylessMark } from "../../protocol/calls.ts";
+import { isMember } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { PeerSizes } from "../capacity/store-size.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { notLeader, refusal, type Refused } from "../base/refusals.ts";
 import { findCommand, withId } from "../turn/command-ids.ts";
@@ -25,6 +27,7 @@ type Admission =
 
 type WriteAttemptsHost = Pick<ClientRequestsHost, "driver" | "membership" | "nowMs" | "latestMs"> & {
   readonly stored: StoredNode;
+  readonly environment: { readonly calls: { readonly sizes: PeerSizes } };
 };
 
 type Leadership = NonNullable<Raft["leadership"]>;
@@ -127,6 +130,17 @@ export class WriteAttempts {
   }
 
   /**
+   * A member that runs 0.1.0 accepts a late attempt in any term that it leads, so it could add a command that is missing now. With
+   * `idRules`, the log proves that there is no such member. Otherwise this node knows only those that have called its present
+   * instance, which is why the upgrade steps lead such state machines through 0.8.0.
+   */
+  private get mayHaveFirstRelease(): boolean {
+    const { driver, environment } = this.host;
+    if (driver.machine.idRules !== undefined) return !this.allKnowIds;
+    return [...environment.calls.sizes.ofFirstRelease].some((peer) => isMember(driver.raft.configuration, peer));
+  }
+
+  /**
    * Returns the outcome of the earlier attempts of such a command, or null if this leader has none of them. It accepts none any
    * more, because this attempt has passed `lateAttemptRefusal`. So no log ever has the command twice.
    */
@@ -135,8 +149,7 @@ export class WriteAttempts {
     if (!driver.isActive) return notLeader;
     // The entries of a prepared command do not show it.
     if (driver.preparation.isNeeded) return outcomeUnknown;
-    // A member that runs 0.1.0 would accept a late attempt in any term that it leads.
-    if (!this.allKnowIds) return outcomeUnknown;
+    if (this.mayHaveFirstRelease) return outcomeUnknown;
     driver.current(this.host.nowMs());
     const identified = withId(command, request);
     const known = driver.applier.recentResults.of(identified) ?? (driver.proposals.holds(write) ? underWay : null);

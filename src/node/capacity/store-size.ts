@@ -65,18 +65,22 @@ interface Report {
  */
 export class PeerSizes {
   private readonly reports = new Map<NodeId, Report>();
+  /** The peers whose last call had no size, which shows that they run 0.1.0. */
+  readonly ofFirstRelease = new Set<NodeId>();
 
   /** Called with the header of a peer's response or snapshot. Releases that do not know the header send none. */
   heard(peer: NodeId, header: string | null): void {
     const size = decodeStoreSize(header);
     if (size === null) this.reports.delete(peer);
     else this.reports.set(peer, { size, silentSinceMs: null });
+    if (size !== null) this.ofFirstRelease.delete(peer);
   }
 
   /** Called with the header of a peer's call. A peer that only calls receives no entries, so it stays silent. */
   called(peer: NodeId, header: string | null): void {
     const silentSinceMs = this.reports.get(peer)?.silentSinceMs ?? null;
     this.heard(peer, header);
+    if (header === null) this.ofFirstRelease.add(peer);
     if (silentSinceMs !== null) this.failed(peer, silentSinceMs);
   }
 

@@ -25,7 +25,8 @@ export function withId(command: Uint8Array, request: string): Uint8Array {
 
 /**
  * Returns the index of the command among the entries after `sinceIndex`. It is `unknown` if these can't all be searched, or if
- * an equal command has no id: a leader adds none while a member runs a release up to 0.2.0.
+ * an equal command has no id, which may be another caller's. A leader adds no id if the state machine has no `idRules`, or while
+ * a member runs a release up to 0.2.0.
  */
 export function findCommand(
   log: Raft["log"],
@@ -37,9 +38,9 @@ export function findCommand(
   const plain = identified.subarray(0, -commandIdBytes);
   for (let next = sinceIndex + 1, bytesLeft = maxSearch.bytes; next <= log.lastIndex;) {
     if (bytesLeft <= 0) return "unknown";
-    for (const { index, data } of log.read(next, log.lastIndex, bytesLeft)) {
+    for (const { index, kind, data } of log.read(next, log.lastIndex, bytesLeft)) {
       if (equalBytes(data, identified)) return index;
-      if (equalBytes(data, plain)) return "unknown";
+      if (kind === "command" && equalBytes(data, plain)) return "unknown";
       bytesLeft -= data.length;
       next = index + 1;
     }
