@@ -11,11 +11,12 @@ import { heapMeter } from "./lib/heap.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
 import { backUpAndRestore, backupWorker } from "./bench/object-backup.ts";
 
-const usage = `npm run memory -- groups|watches|reads|backup|mixed [--count N] [--keys N] [--value-bytes N]
+const usage = `npm run memory -- groups|watches|reads|backup|machine|mixed [--count N] [--keys N] [--value-bytes N]
   groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory
   watches  server-sent watches of one key are never read, while it gets ten values of --value-bytes (1000000)
   reads    transactions at the same time each read seven such values
   backup   a replicated object goes to R2 while it takes writes, and is restored and compared
+  machine  the same for a state machine of one's own
   mixed    clients write, read, import and export such values, beside unread watches, short writes and scrapes
   --count  the number of groups, watches or reads (100), the megabytes of that object (200), or the clients of each kind (20)`;
 
@@ -27,13 +28,14 @@ const text = { type: "string" } as const;
 const options = { count: text, keys: text, "value-bytes": text, help: { type: "boolean" } } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [kind] = positionals;
+const isBackup = kind === "backup" || kind === "machine";
 const [count, keys] = [
-  Number(values.count ?? (kind === "backup" ? 200 : kind === "mixed" ? 20 : 100)),
+  Number(values.count ?? (isBackup ? 200 : kind === "mixed" ? 20 : 100)),
   Number(values.keys ?? 1000),
 ];
 const valueBytes = Number(values["value-bytes"] ?? (kind === "groups" ? 300 : 1e6));
 const isValid =
-  (kind === "groups" || kind === "watches" || kind === "reads" || kind === "backup" || kind === "mixed") &&
+  (kind === "groups" || kind === "watches" || kind === "reads" || isBackup || kind === "mixed") &&
   [count, keys, valueBytes].every(Number.isInteger);
 if (values.help === true || !isValid) {
   console.log(usage);
@@ -46,15 +48,23 @@ process.once("exit", () => rmSync(statePath, { recursive: true, force: true }));
 // A collection stops all nodes, which the timing for one machine would take for a failure.
 const cluster = await startLocalCluster({
   ...(kind === "backup" && backupWorker),
+  ...(kind === "machine" && { entry: "scripts/bench/backup-machine.ts" }),
   statePath,
   withInspector: true,
   variables: { RAFT_PROFILE: "world" },
 });
-if (kind !== "backup") await cluster.untilReady(30_000);
+if (!isBackup) await cluster.untilReady(30_000);
 const liveBytes = await heapMeter(await cluster.inspectorUrl());
 const value = "v".repeat(valueBytes);
 await measure("at the start");
-const loads = { groups: fillGroups, watches: fillWatches, reads: readAtOnce, backup: backUp, mixed: mix };
+const loads = {
+  groups: fillGroups,
+  watches: fillWatches,
+  reads: readAtOnce,
+  backup: backUp,
+  machine: backUp,
+  mixed: mix,
+};
 const heldBytes = await loads[kind]();
 await cluster.stop();
 process.exit(heldBytes <= (kind === "groups" ? 100e6 : 128e6) ? 0 : 1);

@@ -24,6 +24,9 @@ export type {
 } from "./state-machine.ts";
 export { noSpace } from "./state-machine.ts";
 export { digestTables } from "./sql/digest-tables.ts";
+export { allTables, exactlyOnce } from "./machines/exactly-once.ts";
+export { type GroupAdmin, type RaftGroup, raftGroup, type RaftGroupOptions } from "./machines/group.ts";
+export type { RestoreOptions } from "./machines/restore.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
 export { type Env, readMembers } from "./env.ts";

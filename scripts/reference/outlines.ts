@@ -81,9 +81,9 @@ export const outlines: readonly Outline[] = [
     sections: {
       "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
       "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
-      "State machines": "ReplicatedObject StateMachine CommittedCommand Sql digestTables",
+      "State machines": "ReplicatedObject StateMachine CommittedCommand Sql allTables exactlyOnce digestTables",
       "Call a state machine":
-        "ClusterClient Target readMembers ApiError maxCommandBytes maxBatchCommands maxBatchBytes",
+        "raftGroup RaftGroup GroupAdmin ClusterClient Target readMembers ApiError maxCommandBytes maxBatchCommands maxBatchBytes",
       "Host the store":
         "KeyValueNode Raft BindingProps KvNamespace KvNamespaceProps mountStore withMount withCron scheduled " +
         "createApp runBackups announceHealth finishDeletions Env ConsoleFiles",

@@ -67,6 +67,10 @@ export const internalPath = {
   empty: "/empty-replaced",
   /** Makes this node the only member of a new group: `RecoverRequest`, `RecoverAnswer`. */
   recover: "/recover-alone",
+  /** Reads the state of a user's state machine in pages: `ExportRequest`. Releases before 0.9.0 refuse this path and the next. */
+  export: "/export-state",
+  /** Stages such pages, and replaces the state by them: `ImportRequest`. The response is empty. */
+  import: "/import-state",
   /** Lets this node skip an entry at which the state machine throws: `SkipRequest`, `SkipAnswer`. */
   skip: "/skip-entry",
   /** Deletes the data of this node, because its group is deleted: `EpochRequest`. The response is empty. */
@@ -182,8 +186,8 @@ export const internalHeader = {
   storage: "x-raft-storage",
 } as const;
 
-/** The library's own state machines: that of the key-value store, and that of a replicated class. */
-export type LibraryMachine = "store" | "class";
+/** The library's own state machines: that of the key-value store, that of a replicated class, and the wrapper `exactlyOnce`. */
+export type LibraryMachine = "store" | "class" | "once";
 
 /** A linearizable read sees every completed write. A stale read returns the state of one node, which may lag. */
 export type Consistency = "linearizable" | "stale";
@@ -242,6 +246,8 @@ export type RefusalCode =
   | "bad_request"
   /** The call is for another state machine than the node's (`internalHeader.machine`). It has no effect. */
   | "other_machine"
+  /** The export does not fit the node's state machine. */
+  | "foreign_export"
   /** The node is not a member of the group any more. `members` of the refusal lists the present ones. */
   | "removed"
   /** The node is not a member of the group yet. */

@@ -44,6 +44,8 @@ const prefixes = [...derived.map((name) => `raft_${name}_`), ...platformPrefixes
 const local = new RegExp(`^(?:(?:${localNames.join("|")})$|${prefixes.join("|")})`, "i");
 const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
+/** The results of calls, which `exactlyOnce` keeps there too. */
+export const keptResultsTable = "replicated_calls";
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
 /**

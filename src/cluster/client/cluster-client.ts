@@ -179,7 +179,7 @@ export class ClusterClient {
 
   /** Calls one node, even if it does not lead or is not a known member. @hidden */
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
-    const body = encodeJson(request);
+    const body = request instanceof Uint8Array ? request : encodeJson(request);
     const member = [...this.members(target), ...regionalRecords].find(({ id }) => id === node) ?? {
       id: node,
       role: "voter",

@@ -256,7 +256,7 @@ function existingNodeOf({ stored, membership, driver }: Node): ExistingNode {
   return { groupId: stored.identity.groupId, standing: membership.status, appliedIndex, lastIndex };
 }
 
-function positionOf({ stored, driver, membership }: Node): SurvivorPosition {
+export function positionOf({ stored, driver, membership }: Node): SurvivorPosition {
   const { identity } = stored;
   const { term, configuration, log } = driver.raft;
   const { appliedIndex, lastIndex } = log;

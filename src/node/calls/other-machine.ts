@@ -1,7 +1,8 @@
-/** Keeps the commands and queries of the store and of replicated classes from a user's state machine, whose `apply` could throw on them. */
+/** Keeps the commands and queries that the library has encoded from a user's state machine, whose `apply` could throw on them. */
 
 import { internalHeader } from "../../protocol/calls.ts";
 import { machineTables } from "../../sql/definitions.ts";
+import { keptResultsTable } from "../../sql/own-names.ts";
 import type { Sql, StateMachine } from "../../state-machine.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
 import type { Node } from "../node.ts";
@@ -16,13 +17,26 @@ const notClass = refusal(
   "This call needs a replicated class, but the binding has the nodes of a state machine. Call your own one with raftGroup(), and back it up with its $admin.exportTo(). For the key-value store, use connect().",
 );
 
-/** For a node that runs no replicated class. Returns null if the call may reach its state machine. */
-export function otherMachineRefusal(path: string, headers: Headers, node: Node, sql: Sql): Refused | null {
+const notWrapped = refusal(
+  "other_machine",
+  "raftGroup().propose() needs a state machine that createStateMachine returns as exactlyOnce(sql, machine). Wrap it, or send plain commands with a ClusterClient.",
+);
+
+/** Returns null if the call may reach the node's state machine. */
+export function otherMachineRefusal(
+  path: string,
+  headers: Headers,
+  node: Node,
+  sql: Sql,
+  runsClass: boolean,
+): Refused | null {
   const meant = machinePaths.has(path) ? headers.get(internalHeader.machine) : null;
+  const machine: Partial<StateMachine> = node.environment.machine;
+  if (meant === "once") return !runsClass && machine.tables?.includes(keptResultsTable) === true ? null : notWrapped;
+  if (runsClass) return null;
   if (meant === "class") return notClass;
   if (meant !== "store") return null;
   // Programs wrap the store's machine in many ways, but each of them has its tables.
-  const machine: Partial<StateMachine> = node.environment.machine;
   return machine.tables?.some(isOfStore) === true || machineTables(sql).some(isOfStore) ? null : notStore;
 }
 

@@ -30,7 +30,12 @@ export interface StoredMembership {
 
 export interface StoredRecovery {
   /** The recovery that was made on this node, with the identity of the former group. Null for none. */
-  readonly made: { readonly formerId: string; readonly answer: RecoverAnswer } | null;
+  readonly made: {
+    readonly formerId: string;
+    readonly answer: RecoverAnswer;
+    /** Set if the recovery has restored an export: its id, and the index after which the new log began. */
+    readonly restored?: { readonly exportId: string; readonly index: number };
+  } | null;
   /** Members of the former group that may not know of the recovery. */
   readonly untold: readonly NodeId[];
 }

@@ -39,6 +39,8 @@ export interface SurvivorPosition {
   readonly timeMs: number;
   /** The time of the system's clock. */
   readonly systemMs: number;
+  /** The export that has just replaced the node's state. */
+  readonly exportId?: string;
 }
 
 /** For a clock that is far behind. */
@@ -99,7 +101,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   // This node may have missed changes of the members.
   const former = [...members(now.configuration), ...recorded].filter((id) => id !== node);
   const untold = [...new Set([...former, ...membership.recovery().untold])];
-  membership.saveRecovery({ made: { formerId: identity.groupId, answer }, untold });
+  const restored = now.exportId !== undefined && { restored: { exportId: now.exportId, index } };
+  membership.saveRecovery({ made: { formerId: identity.groupId, answer, ...restored }, untold });
   return answer;
 }
 

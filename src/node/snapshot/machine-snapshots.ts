@@ -11,11 +11,11 @@ import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state
 import { messageOf } from "../base/refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
 import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "../../sql/definitions.ts";
-import { refuseHidingNames } from "../../sql/own-names.ts";
+import { keptResultsTable, refuseHidingNames } from "../../sql/own-names.ts";
 import { decodePage } from "../../sql/page-codec.ts";
-import type { Page } from "./snapshot-store.ts";
+import { exportPeer, type Page } from "./snapshot-store.ts";
 import { quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import { hasForeignKeys } from "./table-staging.ts";
+import { hasForeignKeys, stagedPrefix } from "./table-staging.ts";
 
 type Values = readonly (SqlValue | Uint8Array)[];
 
@@ -70,8 +70,8 @@ export class MachineSnapshots extends DefinedSnapshots {
   override openCut(id: string, peer: string, snapshot: Snapshot): void {
     const { sql } = this;
     this.closeCut();
-    this.describe(this.tables());
-    this.rows.openCut(id, peer, snapshot, this.tables());
+    const tables = this.describeFor(peer);
+    this.rows.openCut(id, peer, snapshot, tables);
     const select = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB 'raft_cut_*'";
     const sides = sql.exec<{ name: string }>(select).toArray();
     sql.exec(`CREATE TABLE ${counter} AS SELECT 0 AS count`);
@@ -83,7 +83,8 @@ export class MachineSnapshots extends DefinedSnapshots {
   }
 
   override openBareCut(id: string, peer: string, snapshot: Snapshot): void {
-    super.openBareCut(id, peer, snapshot, this.tables());
+    this.closeCut();
+    this.rows.openBareCut(id, peer, snapshot, this.describeFor(peer));
   }
 
   override cutBytes(): number {
@@ -120,8 +121,34 @@ export class MachineSnapshots extends DefinedSnapshots {
     super.discardStaging();
   }
 
-  protected override describe(tables: readonly string[]): void {
-    if (!this.areRowsAll) super.describe(tables);
+  /**
+   * Returns why the export that is being received belongs to another state machine, or null. It may lack tables that later code has
+   * added. If commands change the tables, it may also have other ones, with other columns.
+   */
+  importRefusal(): string | null {
+    const names = (tables: readonly string[]): string[] => tables.map(folded).filter((one) => one !== keptResultsTable);
+    const arriving = this.staged().map(({ table }) => table);
+    const [theirs, ours] = [names(arriving), names(this.tables())];
+    if (theirs.length > 0 && ours.length > 0 && !theirs.some((table) => ours.includes(table))) {
+      return `it has the tables ${theirs.join(", ")}, and this one has ${ours.join(", ")}`;
+    }
+    if (this.machine.changesTables !== undefined) return null;
+    const columnsOf = (table: string): string => readShape(this.sql, table).columns.toSorted().join(", ");
+    for (const table of arriving) {
+      if (!this.tables().map(folded).includes(folded(table))) {
+        return `its table ${table} is not among this one's \`tables\``;
+      }
+      const [there, here] = [columnsOf(stagedPrefix + table), columnsOf(table)];
+      if (there !== here) return `its table ${table} has the columns ${there}, and this one's has ${here}`;
+    }
+    return null;
+  }
+
+  /** Returns the tables to send. An export always has their definitions, because it may be restored after commands have changed them. */
+  private describeFor(peer: string): readonly string[] {
+    if (this.areRowsAll && peer !== exportPeer) return this.tables();
+    this.describe(this.definedTables());
+    return this.definedTables();
   }
 
   /** Other tables stay as each node has them. */
@@ -144,9 +171,13 @@ export class MachineSnapshots extends DefinedSnapshots {
     return typeof this.staged()[0] === "string";
   }
 
-  /** Definitions need those that exist, in the order and the case in which SQLite has them. */
   private tables(): readonly string[] {
-    if (this.areRowsAll) return [...new Map(this.machine.tables.map((table) => [folded(table), table])).values()];
+    if (!this.areRowsAll) return this.definedTables();
+    return [...new Map(this.machine.tables.map((table) => [folded(table), table])).values()];
+  }
+
+  /** Definitions need those that exist, in the order and the case in which SQLite has them. */
+  private definedTables(): readonly string[] {
     return this.schema().flatMap((entry) => (entry.type === "table" && !isVirtual(entry) ? entry.name : []));
   }
 

@@ -16,6 +16,9 @@ export interface OutgoingSnapshot {
   readonly checksum: number;
 }
 
+/** The `peer` of a snapshot that the Worker reads. No node has this id. */
+export const exportPeer = "";
+
 /** To save the progress with each page would take as long as to read a third of the page. */
 export const maxUnsavedPages = 16;
 

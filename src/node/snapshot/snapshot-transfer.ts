@@ -8,7 +8,7 @@
 import { MalformedError } from "../../bytes/records.ts";
 import { assert } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { InstallSnapshot } from "../../raft/message.ts";
+import type { InstallSnapshot, Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { MemoryBudget, Share } from "../../support/memory.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
@@ -25,6 +25,7 @@ import {
   ForeignPageError,
   maxUnsavedPages,
   type OutgoingSnapshot,
+  type Page,
   type SnapshotStore,
   type Staging,
   UnfitRowError,
@@ -125,15 +126,32 @@ export class SnapshotSender {
   begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean, nowMs: number): boolean {
     if (this.underWay !== null) return false;
     if (this.failures >= maxFailures || this.cut?.peer !== message.to) this.failures = 0;
-    if (!this.canContinue(message.to)) {
-      const { snapshots } = this.host;
-      const id = drawId(() => this.host.random());
-      this.isBare = snapshots.openBareCut !== undefined && !cutFits();
-      const open = this.isBare ? "openBareCut" : "openCut";
-      this.host.storage.transaction(() => snapshots[open]?.(id, message.to, message.snapshot, tables));
-      this.cut = snapshots.cut();
-    }
+    if (!this.canContinue(message.to)) this.open(message.to, message.snapshot, tables, cutFits);
     return this.sendPage(message, nowMs);
+  }
+
+  /** Replaces the cut by one of the present state, and returns its id. */
+  open(peer: NodeId, snapshot: Snapshot, tables: readonly string[], cutFits: () => boolean): string {
+    const { snapshots } = this.host;
+    const id = drawId(() => this.host.random());
+    this.isBare = snapshots.openBareCut !== undefined && !cutFits();
+    const open = this.isBare ? "openBareCut" : "openCut";
+    this.host.storage.transaction(() => snapshots[open]?.(id, peer, snapshot, tables));
+    this.cut = snapshots.cut();
+    return id;
+  }
+
+  /**
+   * Returns a page of the cut of an export, or null if that cut is gone. A response can be lost, so the cut advances only when the
+   * Worker asks for the next page.
+   */
+  readExport(id: string, sequence: number, nowMs: number): Page | null {
+    const { snapshots, storage, limits } = this.host;
+    if (this.cut?.id !== id || this.isOutdated) return null;
+    if (sequence === this.cut.sequence + 1) storage.transaction(() => snapshots.advanceCut(emptyChecksum));
+    this.cut = snapshots.cut();
+    this.idleSinceMs = nowMs;
+    return sequence === this.cut?.sequence ? snapshots.readCut(limits.maxPageBytes) : null;
   }
 
   /** The peer that was sent a page since this time, and whether so many have failed that others should go first. */

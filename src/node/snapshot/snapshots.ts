@@ -16,6 +16,7 @@ import {
   type Taken,
   type TransferHost,
 } from "./snapshot-transfer.ts";
+import { exportPeer } from "./snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 
 export interface LogLimits {
@@ -88,7 +89,7 @@ export class Snapshots {
   readonly compaction: LogCompaction;
   private readonly host: SnapshotsHost;
   private readonly raft: Raft;
-  private readonly sender: SnapshotSender;
+  readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
   /** Why peers have refused their last page. */
   readonly refused = new Map<NodeId, string>();
@@ -131,6 +132,14 @@ export class Snapshots {
     if (isNext && this.sender.begin(message, tables, () => this.cutFits(), heardMs)) return;
     if (mayBegin && votes) this.voterWaitedMs = heardMs;
     this.raft.reportSnapshot(to, false);
+  }
+
+  /** Preserves the present state for an export, and returns the id of the cut. Null while a peer gets a snapshot, which comes first. */
+  openExport(tables: readonly string[], nowMs: number): string | null {
+    const { raft, sender } = this;
+    const last = sender.receiverSince(nowMs - 2 * raft.timing.electionMaxMs);
+    if (sender.isSending || (last?.isFailing === false && last.peer !== exportPeer)) return null;
+    return sender.open(exportPeer, raft.snapshot(), tables, () => this.cutFits());
   }
 
   /** Records whether a peer waits to be rebuilt. Returns whether to call `rebuild` now. */

@@ -143,15 +143,7 @@ class ExportReader {
   }
 
   async *read(): AsyncGenerator<Page, void> {
-    const { source } = this;
-    const opened = typeof source === "function" ? await source() : source;
-    const isNewStream = opened !== source && opened instanceof ReadableStream && !opened.locked;
-    if (!isNewStream && !(opened instanceof Uint8Array)) {
-      throw new WrongSource(
-        "restore() takes a Uint8Array, or a function that returns a new stream each time, because it checks the whole export first. For R2, use restoreFrom(bucket, key).",
-      );
-    }
-    yield* decodeExport(opened, (header) => {
+    yield* decodeExport(await openSource(this.source), (header) => {
       if ((this.header ??= header).id === header.id) return;
       throw new WrongSource("The source of the restore has returned another export than before.");
     });
@@ -176,4 +168,15 @@ class ExportReader {
       }
     }
   }
+}
+
+export async function openSource(source: ExportSource): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+  const opened = typeof source === "function" ? await source() : source;
+  const isNewStream = opened !== source && opened instanceof ReadableStream && !opened.locked;
+  if (!isNewStream && !(opened instanceof Uint8Array)) {
+    throw new WrongSource(
+      "restore() takes a Uint8Array, or a function that returns a new stream each time, because it checks the whole export first. For R2, use restoreFrom(bucket, key).",
+    );
+  }
+  return opened;
 }

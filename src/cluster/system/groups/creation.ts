@@ -191,13 +191,13 @@ const inProgress = ignoring("change_pending", "joint_change", "transferring", "m
  * Changes the members until the group has the wanted ones. New nodes get their votes when they have caught up, and only then
  * are others removed. Throws an `ApiError` if that takes longer than the target's time: a repeated call continues.
  *
- * @param mode `add` keeps other members
+ * @param mode `add` keeps other members. `force` is `replace` for nodes that may have outdated data of this group, which is deleted
  */
 export async function placeGroup(
   cluster: ClusterClient,
   target: Target,
   wanted: readonly MemberSpecification[],
-  mode: "add" | "replace",
+  mode: "add" | "replace" | "force",
 ): Promise<NodeStatus> {
   const remaining = countdown(target);
   for (;;) {
@@ -205,7 +205,7 @@ export async function placeGroup(
     const { status } = await cluster.leaderStatus(timed);
     const changes = nextChanges(status, wanted, mode);
     if (changes === null) return status;
-    const request: ChangeRequest = { changes, force: mode === "add" };
+    const request: ChangeRequest = { changes, force: mode !== "replace" };
     const changed =
       changes.length === 0
         ? undefined
@@ -218,14 +218,14 @@ export async function placeGroup(
 function nextChanges(
   { members }: NodeStatus,
   wanted: readonly MemberSpecification[],
-  mode: "add" | "replace",
+  mode: "add" | "replace" | "force",
 ): readonly RequestedChange[] | null {
   const presentOf = (id: string): NodeStatus["members"][number] | undefined => members.find((one) => one.id === id);
   const added = wanted.flatMap(({ id, role, locationHint }): RequestedChange[] => {
     const present = presentOf(id);
     if (present?.role === role || present?.promoting === true) return [];
     if (present !== undefined) return [{ action: role === "voter" ? "promote" : "demote", id }];
-    const promote = role === "voter" && mode === "replace";
+    const promote = role === "voter" && mode !== "add";
     return [{ action: "add", id, role, promote, ...(locationHint !== undefined && { locationHint }) }];
   });
   if (added.length > 0) return added;

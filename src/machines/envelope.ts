@@ -1,0 +1,40 @@
+/** Encodes a command of `raftGroup` with what `exactlyOnce` needs to recognize its repetition. */
+
+import { equalBytes } from "../bytes/compare.ts";
+import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
+
+export interface Envelope {
+  /** From the caller's key, or random. */
+  readonly id: Uint8Array;
+  /** From the command, so that a key that returns with another command is noticed. */
+  readonly fingerprint: Uint8Array;
+  /** How long the result is kept. */
+  readonly keptMs: number;
+  readonly command: Uint8Array;
+}
+
+/** The first byte of an envelope's result. */
+export const outcomes = { returned: 0, reused: 1, forgotten: 2 } as const;
+/** A row has at most 2 MB, and a failed statement would stop the group. */
+export const maxKeptResultBytes = 1_900_000;
+/** Of an id, and of a fingerprint. */
+export const tagBytes = 16;
+
+/** No UTF-8 text begins like this, so the plain commands of a group's earlier callers pass. The last byte is the format's number. */
+const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b, 1);
+
+export function encodeEnvelope({ id, fingerprint, keptMs, command }: Envelope): Uint8Array {
+  return new ByteWriter(command.length + 64).raw(mark).raw(id).raw(fingerprint).u53(keptMs).bytes(command).finish();
+}
+
+/** Returns undefined for a plain command. */
+export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
+  if (!equalBytes(bytes.subarray(0, mark.length), mark)) return undefined;
+  const reader = new ByteReader(bytes.subarray(mark.length));
+  return unlessMalformed(() => ({
+    id: reader.raw(tagBytes),
+    fingerprint: reader.raw(tagBytes),
+    keptMs: reader.u53(),
+    command: reader.bytes(),
+  }));
+}

@@ -1,0 +1,91 @@
+/**
+ * Writes and reads the export of a user's state machine.
+ *
+ * After the number of its format come frames: the `ExportDescription`, and then the pages of a node's snapshot.
+ */
+
+import { concatenate } from "../bytes/records.ts";
+import type { Target } from "../cluster/access/target.ts";
+import { ApiError } from "../cluster/base/errors.ts";
+import { internalPath } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
+import type { ExportDescription, ExportRequest } from "../protocol/machine-exports.ts";
+import { clientOf } from "../replicated/calls/object-calls.ts";
+import { exportFormats, ExportInput, FrameWriter } from "../replicated/transfer/export-frames.ts";
+import { type ExportSource, openSource } from "../replicated/transfer/restore.ts";
+import { callOnce, explaining, persist } from "./transfer-calls.ts";
+
+const failed = explaining("The export has failed.");
+
+/** The stream has the state of a moment before this function returns. It reads the pages at the pace of its reader. */
+export async function exportGroup(target: Target): Promise<ReadableStream<Uint8Array>> {
+  const ask = (left: Target, node: string, request: ExportRequest) =>
+    callOnce(left, node, internalPath.export, request);
+  const { node, header } = await persist(target, async (left) => {
+    const { status, position } = await clientOf(target).leaderStatus(left);
+    const request = { step: "open", groupId: status.groupId, minIndex: Number(position.index) } as const;
+    return { node: status.id, header: await ask(left, status.id, request) };
+  }).catch(failed);
+  const { id } = parseJson(header) as ExportDescription;
+  // If this fails, the node drops the cut later.
+  const close = async (): Promise<void> => void (await ask(target, node, { step: "close", id }).catch(() => undefined));
+  async function* frames(): AsyncGenerator<Uint8Array, void> {
+    const writer = new FrameWriter();
+    // The node drops a cut that is not read, so each chunk includes a page.
+    const start = [Uint8Array.of(exportFormats.machine), await writer.frame(header)];
+    for (let [sequence, isLast] = [0, false]; !isLast; sequence += 1) {
+      const page = await persist(target, (left) => ask(left, node, { step: "read", id, sequence })).catch(failed);
+      isLast = page[0] === 1;
+      if (isLast) await close();
+      yield concatenate([...start.splice(0), await writer.frame(page)]);
+    }
+    yield await writer.end();
+  }
+  const chunks = frames();
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const next = await chunks.next();
+    if (next.done === true) controller.close();
+    else controller.enqueue(next.value);
+  };
+  return new ReadableStream({ pull, cancel: close }, { highWaterMark: 0 });
+}
+
+const flaws = {
+  cut: "The export is cut off, or one of its lengths is damaged.",
+  damaged: "The export is damaged: its content does not match its checksums.",
+} as const;
+
+/**
+ * Passes each page to `take` once it is verified. Only the return of this function shows that the export is complete.
+ *
+ * @throws `invalid_body` if the source is not an intact export
+ */
+export async function readExport(
+  source: ExportSource,
+  take: (described: ExportDescription, sequence: number, page: Uint8Array) => Promise<void> | void,
+): Promise<{ readonly described: ExportDescription; readonly pages: number }> {
+  const input = new ExportInput(await openSource(source), (flaw) => new ApiError("invalid_body", flaws[flaw]));
+  try {
+    const [format] = await input.takeUpTo(1);
+    if (format !== exportFormats.machine) throw new ApiError("invalid_body", whyForeign(format));
+    let [described, pages]: [ExportDescription | undefined, number] = [undefined, 0];
+    for await (const frame of input.frames()) {
+      if (described === undefined) described = parseJson(frame) as ExportDescription;
+      else await take(described, pages++, frame);
+    }
+    if (described === undefined || (await input.takeUpTo(1)).length > 0) {
+      throw new ApiError("invalid_body", flaws.damaged);
+    }
+    return { described, pages };
+  } finally {
+    await input.cancel();
+  }
+}
+
+function whyForeign(format: number | undefined): string {
+  if (format === undefined) return "The file is empty.";
+  if (format === exportFormats.whole || format === exportFormats.framed) {
+    return "The file begins like the export of a replicated object. Restore that with the $admin of its class.";
+  }
+  return "The file is not the export of a state machine, or a later release has written it.";
+}

@@ -1,0 +1,151 @@
+/** Calls and operates one group of a user's state machine. */
+
+import { encodeHex, sha256 } from "../bytes/digest.ts";
+import { encodeText } from "../bytes/records.ts";
+import { defaultTimeoutMs, groupTarget, type Target } from "../cluster/access/target.ts";
+import { ApiError } from "../cluster/base/errors.ts";
+import { maxCommandBytes } from "../node/calls/client-requests.ts";
+import { waitUntil, workerEnv } from "../replicated/base/runtime.ts";
+import { adminOf, type ObjectAdmin } from "../replicated/caller/admin.ts";
+import { groupEnvironment } from "../replicated/calls/deployment.ts";
+import { advising, clientOf } from "../replicated/calls/object-calls.ts";
+import { getStream, putStream } from "../replicated/transfer/bucket.ts";
+import type { ExportSource } from "../replicated/transfer/restore.ts";
+import { encodeEnvelope, maxKeptResultBytes, outcomes, tagBytes } from "./envelope.ts";
+import { exportGroup } from "./export.ts";
+import { restoreGroup, type RestoreOptions } from "./restore.ts";
+
+/** A group of your own state machine. A call that fails throws an {@link ApiError}. */
+export interface RaftGroup {
+  /**
+   * Replicates a command of up to 1,799,000 bytes, and returns the result of `apply`. It retries until its timeout, and the command
+   * is applied at most once. The state machine must be wrapped in {@link exactlyOnce}. Text is sent as UTF-8.
+   *
+   * @param options with a `key`, your own repetition within a day gets the first result too. Another command with that key gets
+   * `idempotency_key_reused`. A result above 1.9 MB is not kept, so its repetition gets `result_forgotten`
+   */
+  propose(
+    command: Uint8Array | ArrayBuffer | string,
+    options?: { readonly key?: string | null | undefined },
+  ): Promise<Uint8Array<ArrayBuffer>>;
+  /** Makes a linearizable read, and returns the result of the state machine's `query`. */
+  query(query?: Uint8Array | ArrayBuffer | string): Promise<Uint8Array<ArrayBuffer>>;
+  /** It serves any state machine, also one without `exactlyOnce`. */
+  readonly $admin: GroupAdmin;
+}
+
+/** The operations on a group as a whole. Each can be called again after it has failed. */
+export interface GroupAdmin extends Pick<
+  ObjectAdmin,
+  "status" | "delete" | "create" | "replaceNode" | "setNodes" | "recover"
+> {
+  /**
+   * Returns the state machine's `tables` as they were at one moment, while the group goes on serving. Read the stream to its end
+   * without a pause of 30 seconds, or cancel it. It fails if its node is lost, or if another export begins.
+   */
+  exportStream(): Promise<ReadableStream<Uint8Array>>;
+  /** Stores that stream in R2. If it fails, the key keeps its former content. */
+  exportTo(bucket: R2Bucket, key: string): Promise<R2Object>;
+  /**
+   * Replaces the state with that of an export, in a forced recovery, and creates a deleted group again. It reads the source twice,
+   * and a damaged or foreign export changes nothing. Every node must respond. The group keeps its members, but one with a single
+   * member gets those of `RAFT_MEMBERS`.
+   */
+  restore(source: ExportSource, options?: RestoreOptions): Promise<void>;
+  /** The same for an export in R2. */
+  restoreFrom(bucket: R2Bucket, key: string, options?: RestoreOptions): Promise<void>;
+}
+
+export interface RaftGroupOptions {
+  /** How long a call retries, or each step of an export or a restore. Default: 10,000. */
+  readonly timeoutMs?: number;
+  /** The environment with the settings, such as `RAFT_MEMBERS`. Default: the Worker's. */
+  readonly env?: object;
+}
+
+/** A result outlasts the timeout of its call by this time, because an attempt can arrive late. */
+const keptLongerMs = 5 * 60_000;
+const keyKeptMs = 24 * 3_600_000;
+/** The rest is for the envelope. */
+const maxProposedBytes = maxCommandBytes - 1000;
+
+/**
+ * Returns the group of this name, which its first call creates. Each group has its own log and state.
+ *
+ * @param namespace the binding `RAFT_NODE`, with a class that extends {@link ReplicatedObject}
+ * @param name 1 to 64 letters, digits, `_`, `.` or `-`
+ * @example
+ * ```ts
+ * const result = await raftGroup(env.RAFT_NODE, "counter").propose("5", { key: "order-17" });
+ * ```
+ */
+export function raftGroup(
+  namespace: { idFromName(name: string): unknown },
+  name: string,
+  { timeoutMs = defaultTimeoutMs, env = workerEnv }: RaftGroupOptions = {},
+): RaftGroup {
+  if (!("idFromName" in Object(namespace))) {
+    throw new TypeError("raftGroup() takes the binding of the nodes, env.RAFT_NODE, and a name.");
+  }
+  if (!Number.isSafeInteger(timeoutMs) || timeoutMs <= 0) {
+    throw new ApiError("invalid_parameter", "timeoutMs must be a positive whole number of milliseconds.");
+  }
+  const target = groupTarget(groupEnvironment(namespace as DurableObjectNamespace, env), name, timeoutMs, waitUntil);
+  // oxlint-disable-next-line typescript/unbound-method -- they are arrow functions
+  const { status, delete: erase, create, replaceNode, setNodes, recover } = adminOf((work) => work(target));
+  return {
+    propose: (command, options) => propose(target, command, options?.key ?? null),
+    query: async (query = "") => (await clientOf(target).query(target, bytesOf(query, "query"))).body.slice(),
+    $admin: {
+      status,
+      delete: erase,
+      create,
+      replaceNode,
+      setNodes,
+      recover,
+      exportStream: () => exportGroup(target),
+      exportTo: (bucket, key) => putStream(bucket, key, () => exportGroup(target)),
+      restore: (source, options) => restoreGroup(target, source, options),
+      restoreFrom: (bucket, key, options) => restoreGroup(target, () => getStream(bucket, key), options),
+    },
+  };
+}
+
+async function propose(target: Target, given: unknown, key: unknown): Promise<Uint8Array<ArrayBuffer>> {
+  const command = bytesOf(given, "command");
+  if (command.length > maxProposedBytes) {
+    throw new ApiError(
+      "too_large",
+      `A command can have ${maxProposedBytes} bytes, and this one has ${command.length}.`,
+    );
+  }
+  if (key !== null && (typeof key !== "string" || key === "")) {
+    throw new ApiError("invalid_parameter", "The key must be a string that is not empty, or null.");
+  }
+  const tagOf = async (content: Uint8Array | string) => (await sha256(content)).subarray(0, tagBytes);
+  const [id, fingerprint] = [await tagOf(key ?? crypto.randomUUID()), await tagOf(command)];
+  const keptMs = Math.max(target.timeoutMs + keptLongerMs, key === null ? 0 : keyKeptMs);
+  const advice = key === null ? "To repeat a command safely, give it a key." : "Repeat it with the same key.";
+  const { body } = await clientOf(target)
+    .propose({ ...target, machine: "once" }, encodeEnvelope({ id, fingerprint, keptMs, command }), true, encodeHex(id))
+    .catch(advising(advice));
+  if (body[0] === outcomes.reused) {
+    throw new ApiError(
+      "idempotency_key_reused",
+      "This key was used for another command. Give each command its own key.",
+    );
+  }
+  if (body[0] === outcomes.forgotten) {
+    const message = `The command has taken effect before, but a result above ${maxKeptResultBytes} bytes is not kept.`;
+    throw new ApiError("result_forgotten", message);
+  }
+  return body.slice(1);
+}
+
+/** Returns a copy, because the caller may reuse its buffer while the call is retried. */
+function bytesOf(given: unknown, what: string): Uint8Array {
+  if (typeof given === "string") return encodeText(given);
+  if (given instanceof Uint8Array) return new Uint8Array(given);
+  if (given instanceof ArrayBuffer) return new Uint8Array(given.slice(0));
+  throw new TypeError(`A ${what} must be a string or bytes. Encode other values, for example with JSON.stringify().`);
+}

@@ -1,0 +1,205 @@
+/**
+ * Serves the pages of a snapshot to a Worker instead of a peer, and replaces the state by pages that a Worker sends.
+ *
+ * The state machine gets no command for either, so any one that can be replicated can be backed up.
+ */
+
+import { concatenate, unlessMalformed } from "../../bytes/records.ts";
+import { fieldsIn, parseJson } from "../../protocol/json.ts";
+import { decodeImport, type ExportDescription, type ImportRequest } from "../../protocol/machine-exports.ts";
+import { recoveryConfirmation } from "../../protocol/membership.ts";
+import { members } from "../../raft/configuration.ts";
+import { answer, answerJson, badRequest, refuse } from "../base/answers.ts";
+import { messageOf, refusal, type Refused } from "../base/refusals.ts";
+import type { Task } from "../turn/scheduler.ts";
+import { recover } from "../membership/recovery.ts";
+import type { Node } from "../node.ts";
+import type { NodeLifecycle } from "../node-lifecycle.ts";
+import { MachineSnapshots } from "../snapshot/machine-snapshots.ts";
+import { exportPeer } from "../snapshot/snapshot-store.ts";
+import { addPage, emptyChecksum } from "../transport/snapshot-page.ts";
+import { canApply } from "../turn/applier.ts";
+import { positionOf } from "./lifecycle-calls.ts";
+
+type Step<Name> = Extract<ImportRequest, { readonly step: Name }>;
+
+const notOwn = refusal(
+  "other_machine",
+  "This binding has the key-value store or a replicated class, which have backups of their own.",
+);
+const exportEnded = refusal(
+  "superseded",
+  "its node has restarted, or has needed the snapshot for a peer, another export, a change of the tables or its space",
+);
+const importEnded = refusal("superseded", "the node has restarted, or another restore has begun");
+const unconfirmed = refusal(
+  "not_confirmed",
+  `This group has state, which a restore replaces. Confirm the loss with { confirm: "${recoveryConfirmation}" }.`,
+);
+const noSpace = refusal(
+  "store_full",
+  "The node has no space for the export beside its present state. Restore into a new group, or call delete() first.",
+);
+const maxReadBytes = 1024 * 1024;
+
+export class ExportCalls {
+  private readonly lifecycle: NodeLifecycle;
+  private readonly transaction: (work: () => void) => void;
+
+  /** @param transaction runs work whose writes an exception undoes */
+  constructor(lifecycle: NodeLifecycle, transaction: (work: () => void) => void) {
+    this.lifecycle = lifecycle;
+    this.transaction = transaction;
+  }
+
+  /** Answers an `ExportRequest`. */
+  export(body: Uint8Array, node: Node): Response {
+    const { driver, environment } = node;
+    if (!(environment.snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());
+    const { step, id, sequence, groupId, minIndex } = fieldsIn(parseJson(body));
+    if (step === "open") return this.open(groupId, Number(minIndex), node);
+    const { sender } = driver.snapshots;
+    if (step === "close") {
+      if (environment.snapshots.cut()?.id === id) sender.end();
+      this.expire(node.nowMs());
+      return answer(null, node.answeredBy());
+    }
+    const page = sender.readExport(String(id), Number(sequence), node.nowMs());
+    if (page === null) return refuse(exportEnded, node.answeredBy());
+    return answer(concatenate([Uint8Array.of(Number(page.done)), page.bytes]), node.answeredBy());
+  }
+
+  /** Answers an `ImportRequest`. */
+  import(body: Uint8Array, node: Node): Response {
+    const { snapshots } = node.environment;
+    if (!(snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());
+    const { request, page } = unlessMalformed(() => decodeImport(body)) ?? {};
+    if (request === undefined || page === undefined) {
+      return badRequest("The body is not a valid import.", node.answeredBy());
+    }
+    const refused = request.step === "stage" ? this.stage(request, page, node, snapshots) : this.install(request, node);
+    this.expire(node.nowMs());
+    const by = (this.lifecycle.resume()?.node ?? node).answeredBy();
+    return refused === null ? answer(null, by) : refuse(refused, by);
+  }
+
+  /**
+   * An idle node leaves memory after ten seconds, and its transfers end with its instance. A Worker may need longer for a page, as
+   * when R2 fails. So this timer runs for as long as a transfer is open, and its turn deletes one that the Worker has abandoned.
+   */
+  private readonly expire: Task = (nowMs) => {
+    const node = this.lifecycle.running?.node;
+    if (node?.driver.isActive !== true) return;
+    const { driver, environment } = node;
+    driver.turn(nowMs);
+    const isOpen = environment.snapshots.cut()?.peer === exportPeer || environment.snapshots.staging() !== null;
+    if (isOpen) driver.scheduler.after(environment.limits.cutIdleMs / 4, this.expire);
+    else driver.scheduler.cancel(this.expire);
+  };
+
+  private open(groupId: unknown, minIndex: number, node: Node): Response {
+    const { driver, environment } = node;
+    const { log } = driver.raft;
+    const nowMs = node.nowMs();
+    const unfit = environment.snapshots.refusal?.() ?? null;
+    if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());
+    const isSound = driver.isActive && driver.readRefusal === null;
+    const isCurrent = isSound && node.stored.identity.groupId === groupId && log.appliedIndex >= minIndex;
+    const id = isCurrent ? driver.snapshots.openExport(driver.current(nowMs).tables, nowMs) : null;
+    if (id === null) {
+      const reason = isCurrent ? "the leader is sending a snapshot to another node" : "the leader has changed";
+      return refuse(refusal("timeout", reason), node.answeredBy());
+    }
+    // The cut can advance only after its first page has been read.
+    driver.snapshots.sender.readExport(id, 0, nowMs);
+    const described: ExportDescription = { id, rules: log.committedRules, timeMs: log.timeMs(log.appliedIndex) };
+    this.expire(nowMs);
+    return answerJson(described, node.answeredBy());
+  }
+
+  /** Stores a page beside the tables, which stay as they are. */
+  private stage(request: Step<"stage">, bytes: Uint8Array, node: Node, store: MachineSnapshots): Refused | null {
+    const { described, sequence } = request;
+    const { raft, snapshots, isActive } = node.driver;
+    if (!isActive) return importEnded;
+    const refused = sequence === 0 ? this.restoreRefusal(request, node) : null;
+    if (refused !== null) return refused;
+    // No entry reaches this index, so the node never takes the pages for outdated.
+    const snapshot = { ...raft.snapshot(), index: Number.MAX_SAFE_INTEGER };
+    const message = {
+      type: "installSnapshot",
+      from: exportPeer,
+      to: raft.id,
+      term: raft.term,
+      snapshot,
+      round: 0,
+    } as const;
+    const page = { done: bytes[0] === 1, bytes: bytes.subarray(1) };
+    const checksum = addPage(sequence === 0 ? emptyChecksum : (store.staging()?.checksum ?? emptyChecksum), page);
+    const part = { message, cutId: described.id, sequence, checksum, page };
+    const taken = snapshots.receiver.take(part, raft, node.driver.machine.tables, () => false, node.nowMs());
+    if (taken.detail.startsWith("no space")) return noSpace;
+    if (taken.detail === "" && taken.sequence <= sequence) return importEnded;
+    const foreign = taken.detail || (sequence === 0 ? store.importRefusal() : null);
+    if (foreign === null) return null;
+    snapshots.receiver.discard();
+    return refusal("foreign_export", `The export is from another state machine: ${foreign}`);
+  }
+
+  /** Makes a forced recovery, with the staged pages in place of the state. A repeated call changes nothing. */
+  private install(request: Step<"install">, node: Node): Refused | null {
+    const { lifecycle } = this;
+    const { described, groupId, untold } = request;
+    const { snapshots } = node.environment;
+    const { made } = lifecycle.tables.open().membership.recovery();
+    if (made?.formerId === groupId && made.restored?.exportId === described.id) return null;
+    const [staged, now] = [snapshots.staging(), positionOf(node)];
+    const isAlone = members(now.configuration).join() === now.identity.node && now.identity.groupId === groupId;
+    if (staged?.cutId !== described.id || !staged.complete || !isAlone) return importEnded;
+    const refused = this.restoreRefusal(request, node);
+    if (refused !== null) return refused;
+    lifecycle.stop();
+    try {
+      this.transaction(() => {
+        snapshots.installStaging();
+        lifecycle.openSurvivor();
+      });
+    } catch (error) {
+      return refusal("foreign_export", `The state machine can't start with the export's tables: ${messageOf(error)}`);
+    }
+    // The commands of the log belong to the replaced state, and no stored time may lie in the future.
+    const timeMs = Math.max(now.timeMs, described.timeMs);
+    const position = { ...now, appliedIndex: now.lastIndex, timeMs, exportId: described.id };
+    node.recovered(lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), position, untold)));
+    lifecycle.resume()?.node.driver.replica.keepRules(described.rules);
+    return null;
+  }
+
+  private restoreRefusal({ described, isConfirmed }: ImportRequest, node: Node): Refused | null {
+    const { machine } = node.environment;
+    const { commonRules, log } = node.driver.raft;
+    if (!canApply(machine, described.rules)) {
+      const cause = `The export has the rules ${described.rules}, and the deployed state machine only ${node.rules}`;
+      return refusal("foreign_export", `${cause}. Deploy the newer code first.`);
+    }
+    // As the only member, this node would begin to use its rules, and the others could no longer join it.
+    if (Math.max(commonRules, log.committedRules) < node.rules) {
+      return refusal("timeout", `a deploy has not yet brought the rules ${node.rules} to every node`);
+    }
+    return isConfirmed || !this.hasState(described.id, node) ? null : unconfirmed;
+  }
+
+  /** False only if the log shows that no command has followed the group's creation, or an earlier restore of the same export. */
+  private hasState(exportId: string, { driver, membership }: Node): boolean {
+    const { log } = driver.raft;
+    const restored = this.lifecycle.tables.open().membership.recovery().made?.restored;
+    const startIndex = restored?.exportId === exportId ? restored.index : membership.startIndex;
+    if (log.firstIndex !== startIndex + 1) return true;
+    for (let next = log.firstIndex; next <= log.lastIndex;) {
+      const entries = log.read(next, log.lastIndex, maxReadBytes);
+      if (entries.some(({ kind }) => kind === "command")) return true;
+      next += entries.length;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Writes and verifies the frames of an export, which an empty one ends.
+ *
+ * Each has a length, a SHA-256 and its content. The digest is that of the digest before and the SHA-256 of the content, so no frame
+ * can be missing, out of order, or from another export.
+ */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import { sha256 } from "../../bytes/digest.ts";
+import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
+import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
+
+/** The first byte of an export. Replicated objects have the first two, and a user's own state machine has the third. */
+export const exportFormats = { whole: 1, framed: 2, machine: 3 } as const;
+export const digestBytes = 32;
+/** No frame and no export of format 1 is larger. */
+export const maxPieceBytes = 40_000_000;
+const nothing: Uint8Array = new Uint8Array(0);
+
+export class FrameWriter {
+  private digest = nothing;
+
+  async frame(content: Uint8Array): Promise<Uint8Array> {
+    this.digest = await chained(this.digest, content);
+    return concatenate([new ByteWriter(4).u32(content.length).finish(), this.digest, content]);
+  }
+
+  end(): Promise<Uint8Array> {
+    return this.frame(nothing);
+  }
+}
+
+async function chained(before: Uint8Array, content: Uint8Array): Promise<Uint8Array> {
+  return await sha256(concatenate([before, await sha256(content)]));
+}
+
+/** Bytes in pieces of any length, wherever the chunks of their stream end. */
+export class ExportInput {
+  private readonly reader: ChunkReader | null;
+  private readonly errorFor: (flaw: "cut" | "damaged") => Error;
+  private chunk: Uint8Array | undefined;
+
+  constructor(source: Uint8Array | ReadableStream<Uint8Array>, errorFor: (flaw: "cut" | "damaged") => Error) {
+    this.errorFor = errorFor;
+    this.reader = source instanceof Uint8Array ? null : chunkReader(source);
+    this.chunk = source instanceof Uint8Array ? source : nothing;
+  }
+
+  /** Yields the content of each frame once it is verified, up to the empty one. */
+  async *frames(): AsyncGenerator<Uint8Array, void> {
+    for (let before = nothing; ;) {
+      const length = new ByteReader(await this.take(4)).u32();
+      if (length > maxPieceBytes) throw this.errorFor("damaged");
+      const [digest, content] = [await this.take(digestBytes), await this.take(length)];
+      if (!equalBytes(digest, await chained(before, content))) throw this.errorFor("damaged");
+      if (length === 0) return;
+      before = digest;
+      yield content;
+    }
+  }
+
+  async take(length: number): Promise<Uint8Array> {
+    const bytes = await this.takeUpTo(length);
+    if (bytes.length < length) throw this.errorFor("cut");
+    return bytes;
+  }
+
+  async takeUpTo(length: number): Promise<Uint8Array> {
+    if (this.reader === null) return this.fromChunk(length);
+    const writer = new ByteWriter();
+    while (writer.length < length && this.chunk !== undefined) {
+      if (this.chunk.length === 0) this.chunk = await this.reader.read();
+      writer.raw(this.fromChunk(length - writer.length));
+    }
+    return writer.finish();
+  }
+
+  /** The error of a stream that has failed is already on its way to the caller. */
+  async cancel(): Promise<void> {
+    await this.reader?.cancel().catch(() => undefined);
+  }
+
+  private fromChunk(length: number): Uint8Array {
+    const piece = this.chunk?.subarray(0, length) ?? nothing;
+    this.chunk = this.chunk?.subarray(length);
+    return piece;
+  }
+}

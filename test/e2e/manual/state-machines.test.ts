@@ -1,0 +1,163 @@
+/** Runs each block of docs/raft/state-machines.md in workerd, with the page's own configuration. */
+
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { readBlocks } from "../../support/examples.ts";
+import { compileFolder } from "../../support/page-programs.ts";
+import { projectPath } from "../../support/source-tree.ts";
+import { patience } from "../patience.ts";
+
+const blocks = readBlocks("docs/raft/state-machines.md");
+const blockOf = (heading: string, language = "typescript"): string =>
+  blocks.find((block) => block.heading === heading && block.language === language)?.text ?? "";
+const counter = blockOf("Example", "ts");
+const settings = `${blockOf("Install and configure", "toml")}\n${blockOf("Back up and restore", "toml")}`;
+
+const [exporting = "", restoring = ""] = blockOf("Back up and restore").split(/^(?=\/\/ Later)/m);
+const routes = {
+  members: blockOf("Status and members"),
+  recover: blockOf("Recover from the loss of a majority"),
+  export: exporting,
+  restore: `${exporting.split("\n")[0]}\n${restoring}`,
+  skip: blockOf("An entry that throws"),
+};
+
+/** The counter, with a route for each block that operates it. */
+function withRoutes(program: string): string {
+  const cases = Object.entries(routes).map(([name, text]) => `if (pathname === "/${name}") {\n${text}}`);
+  return `import { ClusterClient, failingEntries, readMembers, skipEntry } from "durable-raft";
+${program.replace("export default", "const worker =")}
+export default {
+  async fetch(request: Request, env: Env & { readonly BACKUPS: R2Bucket }): Promise<Response> {
+    const { pathname } = new URL(request.url);
+    ${cases.join("\n")}
+    return pathname === "/" ? await worker.fetch(request, env).catch((error) => new Response(String(error))) : new Response("done");
+  },
+};`;
+}
+
+const knowing = counter.replace(/^ {2}function add\([^]*?^ {2}return \{.*\n/m, blockOf("Change `apply`"));
+const programs = {
+  counter: withRoutes(counter),
+  knowing: withRoutes(knowing),
+  raised: withRoutes(knowing.replace("knownRules: 6", "knownRules: 6, rules: 6")),
+  throwing: withRoutes(
+    counter.replace("// An invalid", 'if (amount === 13) throw new Error("unlucky");\n// An invalid'),
+  ),
+};
+
+let folder: string;
+let cluster: TestCluster;
+let complaints: readonly string[];
+
+const configOf = (name: keyof typeof programs): string => join(folder, name, "wrangler.toml");
+const ask = async (path: string, init?: RequestInit): Promise<string> =>
+  (await (await cluster.fetch(path, init)).text()).trim();
+const add = (body: string, headers = {}): Promise<string> => ask("/", { method: "POST", body, headers });
+
+beforeAll(async () => {
+  mkdirSync(join(projectPath, ".wrangler"), { recursive: true });
+  folder = mkdtempSync(join(projectPath, ".wrangler/machines-"));
+  for (const [name, text] of Object.entries(programs)) {
+    mkdirSync(join(folder, name, "src"), { recursive: true });
+    writeFileSync(join(folder, name, "wrangler.toml"), settings);
+    writeFileSync(join(folder, name, "src/worker.ts"), text.replaceAll('"durable-raft"', '"../../../../src/index.ts"'));
+  }
+  complaints = await compileFolder(folder);
+  cluster = await startCluster({ config: configOf("counter") });
+});
+
+beforeEach(() => cluster.reset());
+
+afterAll(async () => {
+  await cluster.stop();
+  rmSync(folder, { recursive: true });
+});
+
+test("all blocks compile, and the counter has at most 35 lines", () => {
+  expect(complaints).toEqual([]);
+  expect(counter.trim().split("\n").length).toBeLessThanOrEqual(35);
+});
+
+test("the page's test passes, and fails for a counter that leaves its table out of snapshots", async () => {
+  const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/local/testing.ts");
+  const run = async (name: string, program: string): Promise<string> => {
+    mkdirSync(join(folder, name, "src"), { recursive: true });
+    writeFileSync(join(folder, name, "wrangler.toml"), settings);
+    writeFileSync(
+      join(folder, name, "src/worker.ts"),
+      program.replaceAll('"durable-raft"', '"../../../../src/index.ts"'),
+    );
+    writeFileSync(join(folder, name, "counter.test.mjs"), text);
+    const running = promisify(execFile)(process.execPath, ["--test", "--test-reporter=tap"], {
+      cwd: join(folder, name),
+    });
+    return (await running.catch((error: unknown) => error as { stdout: string })).stdout;
+  };
+  expect(await run("whole", counter)).toContain("# pass 1");
+  expect(await run("forgetful", counter.replace("allTables(sql)", "[]"))).toMatch(
+    /expected: \|-\s+42\s+actual: \|-\s+2\s/,
+  );
+});
+
+test("a key keeps its result through a crash and a deploy", async () => {
+  const keyed = { "idempotency-key": "order-17" };
+  expect([await add("5"), await add("37", keyed)]).toEqual(["5", "42"]);
+  await cluster.stopLeader();
+  expect([await add("37", keyed), await add("1")]).toEqual(["42", "43"]);
+  await cluster.restart();
+  expect([await add("37", keyed), await add("38", keyed)]).toEqual(["42", expect.stringContaining("another command")]);
+});
+
+test("the block on members replaces a node", async () => {
+  await add("5");
+  expect(JSON.parse(await ask("/members"))).toEqual({
+    leader: (await cluster.leader()).id,
+    nodes: ["n1: ok", "n2: ok", "n4: ok"],
+  });
+  expect(await add("1")).toBe("6");
+});
+
+test("the block on recovery continues with the survivor and two new nodes", async () => {
+  await add("5");
+  for (const region of ["enam", "eeur"]) await cluster.cutOff(region);
+  expect(await ask("/recover")).toBe("done");
+  expect(await add("1")).toBe("6");
+});
+
+test("the block on backups takes the counter back, also after its leader's crash", async () => {
+  await add("5");
+  expect(await ask("/export")).toBe("done");
+  for (const _ of [1, 2]) {
+    expect(await add("1")).toBe("6");
+    expect(await ask("/restore")).toBe("done");
+    await cluster.stopLeader();
+    expect(await ask("/")).toBe("5");
+    await cluster.heal();
+  }
+});
+
+test("the two deploys of a change can each be rolled back", async () => {
+  const sums: string[] = [];
+  for (const name of ["knowing", "counter", "knowing"] as const) {
+    await cluster.restart({ config: configOf(name) });
+    sums.push(await add("1e3"));
+  }
+  expect(sums).toEqual(["1", "2", "3"]);
+  await cluster.restart({ config: configOf("raised") });
+  await expect.poll(async () => Number(await add("1e3")), patience).toBeGreaterThan(1000);
+  await cluster.restart({ config: configOf("knowing") });
+  const before = Number(await ask("/"));
+  expect(Number(await add("1e3"))).toBe(before + 1000);
+});
+
+test("the block on an entry that throws lets the group go on", async () => {
+  await cluster.restart({ config: configOf("throwing") });
+  await add("5");
+  expect(await add("13")).toContain("ApiError");
+  await expect.poll(() => ask("/skip").then(() => ask("/")), patience).toBe("5");
+});
