@@ -269,18 +269,27 @@ describe("after an interrupted restore in a new deployment", () => {
     await server.post("/v1/restore?into=default");
   });
 
-  test("a backup warns, and only the next plain restore takes the earlier state", async () => {
-    expect(await raftctl("backup")).toMatch(/has not finished.*--time 20/);
-    expect(await server.post("/v1/restore?into=copy")).toHaveProperty("warning", expect.stringContaining("time=20"));
-    expect(await raftctl(restore)).toMatch(/1 key created.*takes the same state/s);
+  /** Repeats the restore, and returns the command with which its refusal says to finish it. */
+  async function advised(): Promise<string> {
+    const said = await raftctl(restore).catch(String);
+    return /To finish that restore.*?`raftctl ([^`]+)`/.exec(said)?.[1] ?? expect.unreachable(said);
+  }
+
+  test("backups and copies warn until the advised command has finished it", async () => {
+    expect(await raftctl("backup")).toMatch(/has not finished.*repeat its command/);
+    expect(await server.post("/v1/restore?into=copy")).toHaveProperty(
+      "warning",
+      expect.stringContaining("not finished"),
+    );
+    expect(await raftctl(await advised())).toContain("1 key created");
     await raftctl("put b 2");
     expect(await raftctl("backup")).not.toContain("finished");
     expect(await raftctl(restore)).toContain("2 replaced");
   });
 
-  test("the backup of the trigger does not change what a plain restore takes", async () => {
+  test("a plain restore does not take the empty state that the trigger has saved", async () => {
     await runBackups(server.nodes.env({ RAFT_BACKUPS: bucket }));
-    await raftctl(restore);
+    await raftctl(await advised());
     expect(await server.pairs()).toEqual(["a=1"]);
   });
 });

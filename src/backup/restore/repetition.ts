@@ -92,8 +92,8 @@ function textOf({ from, into, choices }: RestoreRequest, archive: Archive, state
     dry_run: dryRun,
     revision: state.revision,
   };
-  const query = Object.entries(parameters).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
-  return `\`POST /v1/groups/${from.group}/restore?${query.join("&")}\``;
+  const given = Object.entries(parameters).filter(([, value]) => value !== false && value !== "");
+  return `\`POST /v1/groups/${from.group}/restore?${given.map((pair) => pair.join("=")).join("&")}\``;
 }
 
 function escaped(bytes: Uint8Array): string {

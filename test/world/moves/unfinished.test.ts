@@ -126,7 +126,7 @@ function keyByKey(beforeKey?: (written: number) => Promise<void> | undefined): D
 /** Runs a command whose restore meets the interruption after so many keys. Returns what the command has said. */
 async function interrupted({ site }: Scene, words: readonly string[], how: string, keys: number): Promise<string> {
   using _ = keyByKey((written) => (written === keys ? interruptions[how]?.(site) : undefined));
-  const said = await site.raftctl(words).then(assert.fail, String);
+  const said = await site.raftctl(words).then((printed) => assert.fail(printed), String);
   await site.sleep(minute);
   return said;
 }
@@ -177,8 +177,8 @@ async function expectFinished(scene: Scene, { prefix }: Restore, twin: string[][
 async function refused(scene: Scene, words: readonly string[]): Promise<[string[], string[]]> {
   const revision = async (): Promise<number> => (await scene.target.list({ prefix: "none" })).revision;
   const before = await revision();
-  const said = await scene.site.raftctl(words).then(assert.fail, String);
-  expect(await revision(), said).toBe(before);
+  const said = await scene.site.raftctl(words).then((printed) => assert.fail(printed), String);
+  expect(await revision()).toBe(before);
   const [first = assert.fail(said), latest = assert.fail(said)] = commandsIn(said);
   return [first, latest];
 }

@@ -69,20 +69,22 @@ export class SimulatedProcess {
 }
 
 /** Sends the calls of simulated commands to `simulated`. */
-function divert<Inputs extends unknown[]>(
+function divert(
   target: object,
   name: string,
-  simulated: (command: SimulatedProcess, ...inputs: Inputs) => unknown,
+  simulated: (command: SimulatedProcess, ...inputs: never[]) => unknown,
 ): void {
-  const real = Reflect.get(target, name) as (...inputs: Inputs) => unknown;
-  Reflect.set(target, name, function (this: unknown, ...inputs: Inputs) {
+  const real = Reflect.get(target, name) as (...inputs: never[]) => unknown;
+  Reflect.set(target, name, function (this: unknown, ...inputs: never[]) {
     const command = current.getStore();
     return command === undefined ? real.apply(this, inputs) : simulated(command, ...inputs);
   });
 }
 
 divert(globalThis, "fetch", (command, to: string, init?: RequestInit) => command.fetch(to, init));
-divert(timers, "setTimeout", (command, ...inputs: Parameters<SimulatedProcess["sleep"]>) => command.sleep(...inputs));
+divert(timers, "setTimeout", (command, ms: number, value: unknown, options?: TimerOptions) =>
+  command.sleep(ms, value, options),
+);
 syncBuiltinESMExports();
 divert(Socket.prototype, "connect", () => assert.fail("a simulated command has opened a real socket"));
 divert(Output.prototype, "write", async (command, text: unknown) => void command.written.push(String(text)));

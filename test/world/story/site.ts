@@ -216,7 +216,8 @@ export class Site extends World {
       await running.run(() => program.parseAsync([...words, "--url", url, "--token", rootToken], { from: "user" }));
       return running.said;
     } catch (error) {
-      throw new Error(`raftctl ${words.join(" ")} exits with ${exitCodeOf(error)}: ${String(error)}\n${running.said}`);
+      const message = `raftctl ${words.join(" ")} exits with ${exitCodeOf(error)}: ${String(error)}\n${running.said}`;
+      throw new Error(message, { cause: error });
     } finally {
       this.processes.delete(running);
     }
