@@ -271,7 +271,7 @@ describe("after an interrupted restore in a new deployment", () => {
 
   /** Repeats the restore, and returns the command with which its refusal says to finish it. */
   async function advised(): Promise<string> {
-    const said = await raftctl(restore).catch(String);
+    const said = await raftctl(restore, 1);
     return /To finish that restore.*?`raftctl ([^`]+)`/.exec(said)?.[1] ?? expect.unreachable(said);
   }
 

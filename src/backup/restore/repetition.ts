@@ -11,7 +11,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import { digestOf, type StoredRecord } from "../../kv/restore-records.ts";
 import type { Archive } from "../archive/archive.ts";
 import { hasState, type Moment } from "../archive/backup.ts";
-import type { RestoreRequest } from "./plan.ts";
+import type { RestoreRequest } from "./request.ts";
 
 type Unfinished = StoredRecord<"unfinished">;
 

@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
 import { executeRestore } from "../../../src/backup/restore/execute.ts";
-import { planRestore, type RestoreRequest } from "../../../src/backup/restore/plan.ts";
+import { planRestore } from "../../../src/backup/restore/plan.ts";
+import type { RestoreRequest } from "../../../src/backup/restore/request.ts";
 import { encodeText } from "../../../src/bytes/records.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";

@@ -1,0 +1,18 @@
+/** The parameters of a restore from the bucket. */
+
+import type { Target } from "../../cluster/access/target.ts";
+import type { IdempotencyKey } from "../../cluster/base/idempotency.ts";
+import type { WantedMoment } from "./restore-point.ts";
+import type { RestoreOptions } from "./restore.ts";
+
+export interface RestoreRequest {
+  readonly from: Target;
+  readonly into: Target;
+  readonly wanted: WantedMoment;
+  readonly choices: Omit<RestoreOptions, "once" | "name" | "system" | "signal" | "reserve">;
+  /** Whether it means the backups of a deleted group. Undefined if the caller has not said. */
+  readonly former: boolean | undefined;
+  readonly once: IdempotencyKey | null;
+  /** The parameters that a repetition must have too. */
+  readonly identity: readonly (string | undefined)[];
+}
