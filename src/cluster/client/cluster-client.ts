@@ -135,7 +135,7 @@ export class ClusterClient {
     );
   }
 
-  /** Returns when a majority has confirmed a leader. The state machine gets no query. @hidden */
+  /** Returns when a majority has confirmed a leader. The state machine gets no query. @internal */
   confirm(target: Target): Promise<NodeAnswer> {
     return this.authorized(target, () => confirmLeader(this.nodes, target));
   }
