@@ -187,7 +187,26 @@ const changedIn080: readonly Difference[] = [
   },
 ];
 
-const changedIn090: readonly Difference[] = [];
+const changedIn090: readonly Difference[] = [
+  {
+    failure: /partition-backups\S+ > after an interrupted restore .* a backup warns, .*--time 20/,
+    corrects: {
+      input: "a backup or a restore while a restore into the group is unfinished",
+      gave: "the advice to restore the whole group with `--time`, and then the first state for a plain repetition",
+      wrongBecause: "after a tenant's restore, that command rolled back the other tenants",
+    },
+    step: "check the keys of the other tenants",
+  },
+  {
+    failure: /partition-backups\S+ > after an interrupted restore .* does not change what a plain restore takes/,
+    corrects: {
+      input: "a restore without a state, after an interrupted one and a later backup",
+      gave: "the state of the interrupted restore",
+      wrongBecause: "the same request can mean the latest backup, whose writes it then undid and reported as verified",
+    },
+    step: "repeating it without a state gets `not_confirmed`",
+  },
+];
 
 export const differences: Differences = {
   "9f29c3bf": changedIn060,
