@@ -7,9 +7,8 @@
 import { concatenate } from "../bytes/records.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { ApiError } from "../cluster/base/errors.ts";
-import { internalPath } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
-import type { ExportDescription, ExportRequest } from "../protocol/machine-exports.ts";
+import { type ExportDescription, type ExportRequest, transferPath } from "../protocol/machine-exports.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { exportFormats, ExportInput, FrameWriter } from "../replicated/transfer/export-frames.ts";
 import { type ExportSource, openSource } from "../replicated/transfer/restore.ts";
@@ -20,7 +19,7 @@ const failed = explaining("The export has failed.");
 /** The stream has the state of a moment before this function returns. It reads the pages at the pace of its reader. */
 export async function exportGroup(target: Target): Promise<ReadableStream<Uint8Array>> {
   const ask = (left: Target, node: string, request: ExportRequest) =>
-    callOnce(left, node, internalPath.export, request);
+    callOnce(left, node, transferPath.export, request);
   const { node, header } = await persist(target, async (left) => {
     const { status, position } = await clientOf(target).leaderStatus(left);
     const request = { step: "open", groupId: status.groupId, minIndex: Number(position.index) } as const;

@@ -10,7 +10,7 @@ import type { Target } from "../cluster/access/target.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
 import { placeGroup } from "../cluster/system/groups/creation.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
-import { encodeImport, type ImportRequest } from "../protocol/machine-exports.ts";
+import { encodeImport, type ImportRequest, transferPath } from "../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { createObject } from "../replicated/caller/admin.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
@@ -60,7 +60,7 @@ async function stage(target: Target, source: ExportSource, isConfirmed: boolean)
     persist(target, async (left) => {
       if (sequence === 0 || leader === undefined) leader = await findLeader(left);
       const request = encodeImport({ step: "stage", described: exported, isConfirmed, sequence }, page);
-      await callOnce(left, leader.status.id, internalPath.import, request);
+      await callOnce(left, leader.status.id, transferPath.import, request);
     }),
   );
   if (leader === undefined) throw new ApiError("invalid_body", "The export has no pages.");
@@ -93,7 +93,7 @@ async function replaceState(target: Target, { status, wanted, request }: Staged)
     persist(target, (left) => placeGroup(clientOf(target), left, nodes, mode));
   const install = encodeImport({ ...request, step: "install", groupId, untold: wanted.map((member) => member.id) });
   const failure = await place([{ id, role: "voter" }], "replace")
-    .then(() => persist(target, (left) => callOnce(left, id, internalPath.import, install)))
+    .then(() => persist(target, (left) => callOnce(left, id, transferPath.import, install)))
     .then(() => null, returning());
   // A node that has missed its removal still has the former state, which only `force` replaces.
   const unplaced = await place(wanted, "force").then(() => null, returning());

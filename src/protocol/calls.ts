@@ -67,10 +67,6 @@ export const internalPath = {
   empty: "/empty-replaced",
   /** Makes this node the only member of a new group: `RecoverRequest`, `RecoverAnswer`. */
   recover: "/recover-alone",
-  /** Reads the state of a user's state machine in pages: `ExportRequest`. Releases before 0.9.0 refuse this path and the next. */
-  export: "/export-state",
-  /** Stages such pages, and replaces the state by them: `ImportRequest`. The response is empty. */
-  import: "/import-state",
   /** Lets this node skip an entry at which the state machine throws: `SkipRequest`, `SkipAnswer`. */
   skip: "/skip-entry",
   /** Deletes the data of this node, because its group is deleted: `EpochRequest`. The response is empty. */

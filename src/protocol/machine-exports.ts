@@ -2,6 +2,17 @@
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";
 
+/** They take an `ExportRequest` and an `ImportRequest`. Releases before 0.9.0 refuse both. */
+export const transferPath = { export: "/export-state", import: "/import-state" } as const;
+
+/** Programs override the methods of `ClusterClient` that take a path, so the declarations leave these out. */
+export interface UnexportedPaths {
+  /** @internal */
+  readonly "/export-state": true;
+  /** @internal */
+  readonly "/import-state": true;
+}
+
 /** What an export says of itself. It is also the first frame of a stored one, as JSON. */
 export interface ExportDescription {
   /** Exports with the same id have the same pages. */
