@@ -272,7 +272,9 @@ describe("after an interrupted restore in a new deployment", () => {
   /** Repeats the restore, and returns the command with which its refusal says to finish it. */
   async function advised(): Promise<string> {
     const said = await raftctl(restore, 1);
-    return /To finish that restore.*?`raftctl ([^`]+)`/.exec(said)?.[1] ?? expect.unreachable(said);
+    const advice = /To finish that restore.*?`raftctl ([^`]+)`/;
+    expect(said).toMatch(advice);
+    return advice.exec(said)?.[1] ?? "";
   }
 
   test("backups and copies warn until the advised command has finished it", async () => {
