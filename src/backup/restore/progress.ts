@@ -24,7 +24,7 @@ import {
 } from "../../kv/restore-records.ts";
 import type { Restored } from "../archive/archive.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
-import { digestsOf, isAttemptOf, isOfRequest } from "./repetition.ts";
+import { identityOf, isAttemptOf, isFinishedBy } from "./repetition.ts";
 import { changeRecords, recording } from "./target-records.ts";
 
 /** A repetition shares the record of its first attempt. */
@@ -35,7 +35,7 @@ function ownRecords(marks: RecordMarks, plan: RestorePlan) {
 export async function recordBegun(plan: RestorePlan, begun: Restored): Promise<void> {
   const [{ only, prefix }, { revision, timeMs }] = [plan.choices, plan.moment];
   const origin = (begun.raisedTo ?? 0) > 0 ? "foreign" : only.join() === prefix.join() ? "past" : "renamed";
-  const record = { prefix: digestOf(prefix), ...digestsOf(plan), revision, timeMs: Math.ceil(timeMs) };
+  const record = { prefix: digestOf(prefix), ...identityOf(plan, revision), timeMs: Math.ceil(timeMs) };
   await changeRecords(plan.store, (marks) => ({
     ...recording(marks, { ...begun, prefix, origin }),
     ...(ownRecords(marks, plan).length === 0 && adding(marks, "unfinished", record)),
@@ -55,6 +55,6 @@ export async function recordFinished(plan: RestorePlan): Promise<void> {
   const prefix = digestOf(plan.choices.prefix);
   const replacesOthers = !(plan.isInPlace && takesNewest(plan));
   const isEnded = (other: StoredRecord<"unfinished">): boolean =>
-    isOfRequest(other, plan) || (replacesOthers && (prefix === emptyDigest || prefix === other.prefix));
+    isFinishedBy(other, plan, plan.moment) || (replacesOthers && (prefix === emptyDigest || prefix === other.prefix));
   await changeRecords(plan.store, (marks) => removing("unfinished", recordsIn(marks, "unfinished").filter(isEnded)));
 }

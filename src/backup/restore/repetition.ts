@@ -22,30 +22,43 @@ const modes = [
   { exact: true, ifAbsent: false },
 ];
 
-/** The fields of a record that identify a request. */
-export function digestsOf({ from, wanted, choices }: RestoreRequest): Pick<Unfinished, "request" | "command"> {
-  const { only, prefix, exact, ifAbsent } = choices;
-  const digestWith = (...rest: unknown[]): number =>
-    digestOf(new TextEncoder().encode(JSON.stringify([from.group, digestOf(only), digestOf(prefix), ...rest])));
-  return { request: digestWith(exact && wanted), command: digestWith(exact, ifAbsent) };
+function digestWith({ from, choices: { only, prefix } }: RestoreRequest, ...rest: unknown[]): number {
+  return digestOf(new TextEncoder().encode(JSON.stringify([from.group, digestOf(only), digestOf(prefix), ...rest])));
+}
+
+/** An earlier release that reuses a slot leaves `command` as it was. So it also covers fields that such a release rewrites. */
+function commandOf(one: RestoreRequest, { request, revision }: Pick<Unfinished, "request" | "revision">): number {
+  return digestWith(one, one.choices.exact, one.choices.ifAbsent, request, revision);
+}
+
+/** The fields of a record that identify a request and its state. */
+export function identityOf(
+  one: RestoreRequest,
+  revision: number,
+): Pick<Unfinished, "request" | "revision" | "command"> {
+  const fields = { request: digestWith(one, one.choices.exact && one.wanted), revision };
+  return { ...fields, command: commandOf(one, fields) };
 }
 
 /**
  * Returns the request with the mode of the record's restore, or null if that has another source or other prefixes. A record of
- * an earlier release has no mode, or still that of its slot's previous record.
+ * an earlier release has no mode.
  */
 function begunAs(record: Unfinished, request: RestoreRequest): RestoreRequest | null {
   const variants = modes.map((mode) => ({ ...request, choices: { ...request.choices, ...mode } }));
-  const begun = [request, ...variants].find((one) => digestsOf(one).command === record.command);
-  return begun ?? (digestsOf(request).request === record.request ? request : null);
+  const begun = [request, ...variants].find((one) => commandOf(one, record) === record.command);
+  return begun ?? (identityOf(request, record.revision).request === record.request ? request : null);
 }
 
-export function isOfRequest(record: Unfinished, request: RestoreRequest): boolean {
-  return begunAs(record, request) === request;
+/** Whether the request is the record's, or writes the same state and replaces or deletes at least the same keys. */
+export function isFinishedBy(record: Unfinished, request: RestoreRequest, { revision }: Moment): boolean {
+  const begun = begunAs(record, request);
+  if (begun === null) return false;
+  return begun === request || (record.revision === revision && (request.choices.exact || begun.choices.ifAbsent));
 }
 
 export function isAttemptOf(record: Unfinished, request: RestoreRequest, { revision }: Moment): boolean {
-  return record.revision === revision && isOfRequest(record, request);
+  return record.revision === revision && begunAs(record, request) === request;
 }
 
 /** Throws if an unfinished restore of the same keys from the same source has another state than the newest one. */

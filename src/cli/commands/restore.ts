@@ -193,7 +193,7 @@ async function restoreTenant(
       : "--partitions selects the source. To restore from the ordinary group, omit it.";
     // The first attempt has passed this check, and a later backup may lack the keys.
     const isChecked = flags.allowEmpty === true || flags.continue !== undefined;
-    if (!isChecked && !hasKeys(await restore({ ...flags, exact: false, dryRun: true }))) {
+    if (!isChecked && (await lacksKeys(restore({ ...flags, exact: false, dryRun: true })))) {
       throw new CliError(`The backup of ${from.connection.group} has no such keys.`, exitCode.unmet, hint);
     }
     if (hasOwn) source.output.note(`The source is the ordinary group ${from.connection.group}. ${hint}`, "yellow");
@@ -202,6 +202,16 @@ async function restoreTenant(
   await confirmPreview(flags, to, restore);
   await reportRestore(await restore(flags), flags, to);
   to.output.note(`into ${targets.length > 0 ? "the partition" : "the group"} ${to.connection.group}`);
+}
+
+/** The refusal of a dry run would advise dry runs, so the restore itself reports that its state is ambiguous or missing. */
+async function lacksKeys(preview: Promise<ImportResult>): Promise<boolean> {
+  try {
+    return !hasKeys(await preview);
+  } catch (error) {
+    if (error instanceof RaftError && ["not_confirmed", "not_found"].includes(error.code)) return false;
+    throw error;
+  }
 }
 
 /** Without the list of groups, the keys could go into an ordinary group that the application never reads. */

@@ -303,6 +303,59 @@ test.each([0, 77])("the advice finishes a restore of 0.8.0, in whose slot the ma
   });
 });
 
+test.each([tenant, "bolt/"])(
+  "a restore of %s by 0.8.0 is not taken for the finished rollback whose mark `command` is still in its slot",
+  (prefix) =>
+    atSite(async (site) => {
+      const scene = await prepare(site, restores["a tenant's rollback"] ?? assert.fail());
+      await site.raftctl(wordsOf(restores["a tenant's rollback"] ?? assert.fail()));
+      const store = new StoreClient(new ClusterClient(), storeTarget(site.envOf("@weur.trigger"), "shop"));
+      const name = "unfinished0.command";
+      const stale = (await store.cluster.leaderStatus(store.target)).status.settings?.marks?.[name] ?? assert.fail();
+      await interrupted(scene, wordsOf({ ...rollback, flags: ["--only", prefix] }), "Ctrl-C", 0);
+      await changeRecords(store, (marks) => (marks[name] === stale ? {} : { [name]: stale }));
+      await scene.source.put(`${tenant}new`, "later");
+      await site.trigger();
+      const said = await site.raftctl(wordsOf({ ...rollback, flags: ["--only", tenant] })).catch(String);
+      expect(commandsIn(said).filter((words) => words.includes("--exact"))).toEqual([]);
+      expect(said.includes("not_confirmed")).toBe(prefix === tenant);
+      expect(await statusOf(site)).toContain("has not finished");
+    }),
+);
+
+/** Each does all that the earlier ones do. */
+const growingModes = ["a restore of missing keys", "a tenant's restore", "a tenant's rollback"];
+
+test.each(growingModes.flatMap((name) => growingModes.filter((next) => next !== name).map((next) => [name, next])))(
+  "after %s is interrupted, %s of the same state ends it only if it does all of its work",
+  (name, next) =>
+    atSite(async (site) => {
+      const [restore = assert.fail(), other = assert.fail()] = [restores[name], restores[next]];
+      const scene = await prepare(site, restore);
+      await interrupted(scene, wordsOf(restore), "Ctrl-C", 2);
+      await site.raftctl(wordsOf(other));
+      const isLeft = growingModes.indexOf(next) < growingModes.indexOf(name);
+      expect((await statusOf(site)).includes("has not finished")).toBe(isLeft);
+    }),
+);
+
+test("the advice finishes a tenant's move from an ordinary group into the partitions of the same name", () =>
+  atSite(async (site) => {
+    const restore = { ...rollback, flags: ["--only", tenant, "--tenant", "acme"] };
+    const prepared = await prepare(site, restore);
+    await site.raftctl("group put shop --partitions 2");
+    await site.trigger();
+    const saved = await keysOf(prepared, (key) => key.startsWith(tenant));
+    const group = partitionName({ base: "shop", count: 2, index: partitionIndex("acme", 2) });
+    const scene = { ...prepared, target: site.connect({ group, token: "root" }) };
+    await interrupted(scene, wordsOf(restore), "Ctrl-C", 2);
+    await scene.source.put("bolt/balance", "901");
+    await site.trigger();
+    const [first] = await refused(scene, wordsOf(restore));
+    expect(first).not.toContain("--dry-run");
+    await expectFinished(scene, restore, saved, () => site.raftctl(first));
+  }));
+
 test("the advice finishes the restore of an earlier revision of a deleted group", () =>
   atSite(async (site) => {
     const restore = { ...rollback, flags: ["--former"], prefix: "" };
