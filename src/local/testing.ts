@@ -44,7 +44,7 @@ export interface TestClusterOptions {
   readonly network?: boolean;
   /** The port of 127.0.0.1 to listen on; by default a free one. */
   readonly port?: number;
-  /** Receives each line that the Worker and the nodes log. Without it, the nodes' log is not printed. */
+  /** Receives each line that the Worker and the nodes log. Without it, only a `machine_warning` is printed. */
   readonly onLog?: (line: string) => void;
 }
 
@@ -172,9 +172,14 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   }
 }
 
+/** Such a warning explains why a test loses rows, which its assertion does not. */
+function printMachineWarning(line: string): void {
+  if (line.includes('"event":"machine_warning"')) print(line);
+}
+
 /** Throws if the Worker does not compile. */
 async function build(options: TestClusterOptions): Promise<Release> {
-  const { config = null, env, network = false, token, onLog = () => {} } = options;
+  const { config = null, env, network = false, token, onLog = printMachineWarning } = options;
   if (config === null && options.workers !== undefined) {
     throw new Error("`workers` needs the `config` of your own Worker");
   }

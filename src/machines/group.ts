@@ -48,8 +48,7 @@ export interface GroupAdmin extends Pick<
   exportTo(bucket: R2Bucket, key: string): Promise<R2Object>;
   /**
    * Replaces the state with that of an export, in a forced recovery, and creates a deleted group again. It reads the source twice,
-   * and a damaged or foreign export changes nothing. Every node must respond. The group keeps its members, but one with a single
-   * member gets those of `RAFT_MEMBERS`.
+   * and a damaged or foreign export changes nothing. Every node must respond, and the group keeps its members.
    */
   restore(source: ExportSource, options?: RestoreOptions): Promise<void>;
   /** The same for an export in R2. */

@@ -10,6 +10,7 @@ import type { Target } from "../cluster/access/target.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
 import { placeGroup } from "../cluster/system/groups/creation.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
+import { parseJson } from "../protocol/json.ts";
 import { encodeImport, type ImportRequest, transferPath } from "../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { createObject } from "../replicated/caller/admin.ts";
@@ -41,45 +42,43 @@ export async function restoreGroup(target: Target, source: ExportSource, options
   if (confirm !== undefined && confirm !== recoveryConfirmation) {
     throw new ApiError("not_confirmed", `${notRestored} Confirm the loss with { confirm: "${recoveryConfirmation}" }.`);
   }
-  // The whole export is verified first, because staging creates a deleted group.
+  // The whole export is verified first, because a deleted group must be created to stage it.
   const { pages } = await readExport(source, () => undefined).catch(explaining(notRestored));
-  const staged = await stage(target, source, confirm !== undefined).catch(explaining(notRestored));
-  const replaced = replaceState(
-    { ...target, timeoutMs: target.timeoutMs + pages * staged.wanted.length * pageMs },
-    staged,
+  const wasDeleted = await createObject(target).catch(explaining(notRestored));
+  const unchanged = explaining(
+    wasDeleted ? `${notRestored} The deleted group exists again, without its state.` : notRestored,
   );
+  const staged = await stage(target, source, confirm !== undefined).catch(unchanged);
+  const replaced = replaceState(target, staged, target.timeoutMs + pages * staged.wanted.length * pageMs);
   // The group has a single node during these steps, so they go on if the caller leaves.
   target.keepAlive?.(replaced.catch(() => undefined));
   await replaced;
 }
 
 async function stage(target: Target, source: ExportSource, isConfirmed: boolean): Promise<Staged> {
-  await createObject(target);
-  let leader: Omit<Staged, "request"> | undefined;
-  const { described } = await readExport(source, (exported, sequence, page) =>
-    persist(target, async (left) => {
-      if (sequence === 0 || leader === undefined) leader = await findLeader(left);
-      const request = encodeImport({ step: "stage", described: exported, isConfirmed, sequence }, page);
-      await callOnce(left, leader.status.id, transferPath.import, request);
+  let staged: Staged | undefined;
+  await readExport(source, (described, sequence, page) =>
+    persist(target, async (attempt) => {
+      const status =
+        (sequence > 0 ? staged : undefined)?.status ?? (await clientOf(target).leaderStatus(attempt)).status;
+      const request = { described, isConfirmed };
+      const body = encodeImport({ ...request, step: "stage", sequence }, page);
+      const wanted = parseJson(await callOnce(attempt, status.id, transferPath.import, body)) as Staged["wanted"];
+      if (sequence === 0) await requireResponses(attempt, wanted);
+      staged = { status, wanted, request };
     }),
   );
-  if (leader === undefined) throw new ApiError("invalid_body", "The export has no pages.");
-  return { ...leader, request: { described, isConfirmed } };
+  if (staged === undefined) throw new ApiError("invalid_body", "The export has no pages.");
+  return staged;
 }
 
-async function findLeader(target: Target): Promise<Omit<Staged, "request">> {
-  const cluster = clientOf(target);
-  const { status } = await cluster.leaderStatus(target);
-  const present = status.members.map(({ promoting, ...member }): MemberSpecification => ({
-    ...member,
-    ...(promoting && { role: "voter" }),
-  }));
-  // The others are added in one change, so an interrupted restore leaves either all members or a single one.
-  const wanted = present.length > 1 ? present : target.members;
-  const half = { ...target, timeoutMs: Math.ceil(target.timeoutMs / 2) };
-  const results = await Promise.all(wanted.map(({ id }) => cluster.askNode(half, id, internalPath.status, null)));
-  const silent = wanted.filter((_, at) => results[at]?.kind === "unreachable").map(({ id }) => id);
-  if (silent.length === 0) return { status, wanted };
+/** A node that is down could not be added back, and the group would be left with a single one. */
+async function requireResponses(target: Target, nodes: Staged["wanted"]): Promise<void> {
+  const results = await Promise.all(
+    nodes.map(({ id }) => clientOf(target).askNode(target, id, internalPath.status, null)),
+  );
+  const silent = nodes.filter((_, at) => results[at]?.kind === "unreachable").map(({ id }) => id);
+  if (silent.length === 0) return;
   const advice = "Wait for it, or first give the group nodes that respond, with replaceNode() or setNodes().";
   throw new ApiError(
     "node_unreachable",
@@ -87,16 +86,20 @@ async function findLeader(target: Target): Promise<Omit<Staged, "request">> {
   );
 }
 
-async function replaceState(target: Target, { status, wanted, request }: Staged): Promise<void> {
+/** @param stepMs how long each step may take */
+async function replaceState(target: Target, { status, wanted, request }: Staged, stepMs: number): Promise<void> {
   const { id, groupId } = status;
-  const place = (nodes: readonly MemberSpecification[], mode: "replace" | "force") =>
-    persist(target, (left) => placeGroup(clientOf(target), left, nodes, mode));
-  const install = encodeImport({ ...request, step: "install", groupId, untold: wanted.map((member) => member.id) });
+  const place = (nodes: Staged["wanted"], mode: "replace" | "force") =>
+    persist(target, (attempt) => placeGroup(clientOf(target), attempt, nodes, mode), stepMs);
+  const send = (step: ImportRequest, totalMs: number) =>
+    persist(target, (attempt) => callOnce(attempt, id, transferPath.import, encodeImport(step)), totalMs);
   const failure = await place([{ id, role: "voter" }], "replace")
-    .then(() => persist(target, (left) => callOnce(left, id, transferPath.import, install)))
+    .then(() => send({ ...request, step: "install", groupId, untold: wanted.map((member) => member.id) }, stepMs))
     .then(() => null, returning());
   // A node that has missed its removal still has the former state, which only `force` replaces.
   const unplaced = await place(wanted, "force").then(() => null, returning());
+  // If this is lost, the record does nothing until the node is the only member again.
+  if (unplaced === null) await send({ ...request, step: "end" }, 0).catch(returning());
   if (failure === null && unplaced === null) return;
   const advice = "Repeat the restore. Until then, the group may have a single node.";
   if (failure === null) explaining("The state is restored, but not every node has it yet.", advice, true)(unplaced);

@@ -1,6 +1,6 @@
 /** Makes the calls of an export or a restore, each of which can be repeated. */
 
-import { countdown, type Target, within } from "../cluster/access/target.ts";
+import type { Target } from "../cluster/access/target.ts";
 import { ApiError, type ErrorCode, hasCode, sentenceOf } from "../cluster/base/errors.ts";
 import type { NodeCall } from "../cluster/routing/transport/node-call.ts";
 import type { RefusalCode } from "../protocol/calls.ts";
@@ -16,34 +16,42 @@ const errorCodes: Partial<Record<RefusalCode, ErrorCode>> = {
   timeout: "timeout",
 };
 
-/** Repeats work that has met a node which is busy or does not respond, until the target's time is over. */
-export async function persist<Result>(target: Target, work: (left: Target) => Promise<Result>): Promise<Result> {
-  const [left, deadline, backoff] = [countdown(target), new Deadline(target.timeoutMs), new Backoff(50, 1000)];
+/**
+ * Repeats work that has met a node which is busy or does not respond. A call can be lost in silence, so an attempt gets a third of the
+ * target's time, and so does the next one.
+ */
+export async function persist<Result>(
+  target: Target,
+  work: (attempt: Target) => Promise<Result>,
+  totalMs = target.timeoutMs,
+): Promise<Result> {
+  const [deadline, backoff] = [new Deadline(totalMs), new Backoff(50, 1000)];
   for (;;) {
     try {
-      return await work(left());
+      return await work({ ...target, timeoutMs: Math.ceil(target.timeoutMs / 3) });
     } catch (error) {
+      const isPassing = hasCode(error, "timeout", "no_leader", "node_unreachable", "unavailable");
+      if (!isPassing || (error as ApiError).isConclusive || deadline.remainingMs <= 0) throw error;
       await backoff.wait(deadline);
-      if (!hasCode(error, "timeout", "node_unreachable") || deadline.remainingMs <= 0) throw error;
     }
   }
 }
 
-/** Makes one attempt. It takes at most half of the time, so that a call that is lost in silence can be repeated. */
 export async function callOnce(
   target: Target,
   node: string,
   path: NodeCall["path"],
   request: object,
 ): Promise<Uint8Array> {
-  const half = within(target, Math.max(1000, Math.ceil(target.timeoutMs / 2)));
-  const result = await clientOf(target).askNode(half, node, path, request);
+  const result = await clientOf(target).askNode(target, node, path, request);
   if (result.kind === "answer") return result.body;
   if (result.kind !== "refusal") throw new ApiError("node_unreachable", `${node} does not respond.`);
   const { code, message } = result.refusal;
   const reason =
     code === "bad_request" ? `${node} runs a release before 0.9.0, or refuses the call: ${message}` : message;
-  throw new ApiError(errorCodes[code] ?? "unavailable", sentenceOf(reason.charAt(0).toUpperCase() + reason.slice(1)));
+  throw new ApiError(errorCodes[code] ?? "unavailable", sentenceOf(reason.charAt(0).toUpperCase() + reason.slice(1)), {
+    isConclusive: code !== "timeout",
+  });
 }
 
 /** For `catch`: throws an `ApiError` again, with what has become of the whole task before its cause, and advice after it. */

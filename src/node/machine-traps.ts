@@ -6,19 +6,31 @@ import { folded } from "../sql/tokens.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { BoundedMap } from "../support/bounded-map.ts";
 import { log } from "./metrics/log-lines.ts";
+import type { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
 import type { NodeName } from "./storage/storage.ts";
 
 /** All groups of a class have the same code, and their nodes start often. So an isolate logs each reason once. */
 const logged = new BoundedMap<string, true>(100);
 
-export function warnOfTraps(machine: Partial<StateMachine>, sql: Sql, { group, node }: NodeName): void {
+/** Checks a state machine that has just started, and again after each turn in which it creates a table. */
+export function watchForTraps(first: StateMachine, snapshots: MachineSnapshots, sql: Sql, name: NodeName): void {
+  warnOfTraps(first, sql, name);
+  snapshots.onCreation = () => {
+    // A turn that throws has ended the instance.
+    void Promise.resolve()
+      .then(() => warnOfTraps(snapshots.machine, sql, name))
+      .catch(() => undefined);
+  };
+}
+
+function warnOfTraps(machine: Partial<StateMachine>, sql: Sql, { group, node }: NodeName): void {
   const { tables = [], rules = 0, needsRules } = machine;
   const listed = tables.map(folded);
   const reasons = machineTables(sql)
     .filter((table) => !listed.includes(folded(table)))
     .map(
       (table) =>
-        `The table ${table} is missing from \`tables\`, so snapshots and exports leave out its rows. If it holds state, list it, or use allTables(sql).`,
+        `The table ${table} is missing from \`tables\`, so snapshots and exports leave out its rows. If it holds state, list it, as allTables(sql) does for the tables that createStateMachine has created.`,
     );
   if (rules > 0 && rules < firstGuardedRules && needsRules === undefined) {
     reasons.push(

@@ -24,7 +24,7 @@ import { messageOf } from "./base/refusals.ts";
 import { pageBytesFor } from "./snapshot/snapshot-transfer.ts";
 import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
-import { warnOfTraps } from "./machine-traps.ts";
+import { watchForTraps } from "./machine-traps.ts";
 import { NodeTables } from "./node-tables.ts";
 import { StatementCache } from "./storage/statement-cache.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
@@ -283,7 +283,7 @@ export class NodeLifecycle {
     const createMachine = (): StateMachine => snapshots.createMachine?.(create) ?? create(sql);
     const machine = createMachine();
     requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
-    if (snapshots instanceof MachineSnapshots) warnOfTraps(machine, storage.sql, stored.identity);
+    if (snapshots instanceof MachineSnapshots) watchForTraps(machine, snapshots, storage.sql, stored.identity);
     const keepLeader = timing.keepLeader === true && crash === null;
     const options = {
       ...optionsOf(name, { ...timing, keepLeader }),

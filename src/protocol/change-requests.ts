@@ -4,10 +4,11 @@ import { fieldsIn, isCount, isObject, parseJson } from "./json.ts";
 import type { ChangeRequest, RequestedChange, TransferRequest } from "./membership.ts";
 
 export function readChangeRequest(body: Uint8Array): ChangeRequest | string {
-  const { changes, force, settings, marks, ifMarks } = fieldsIn(parseJson(body));
+  const { changes, force, settings, marks, ifMarks, groupId } = fieldsIn(parseJson(body));
   if (!Array.isArray(changes)) return must("changes", 'a list, such as [{ "action": "remove", "id": "n3" }]');
   if (typeof force !== "boolean") return must("force", "true or false");
   if (ifMarks !== undefined && typeof ifMarks !== "string") return must("ifMarks", "a string");
+  if (groupId !== undefined && typeof groupId !== "string") return must("groupId", "a string");
   if (isObject(marks)) {
     const invalid = Object.keys(marks).find((name) => !isCount(marks[name]));
     return invalid === undefined ? { changes: [], force, marks, ifMarks } : must(`marks.${invalid}`, count);
@@ -19,7 +20,13 @@ export function readChangeRequest(body: Uint8Array): ChangeRequest | string {
     return invalid === undefined ? { changes, force, settings } : must(`settings.${invalid}`, count);
   }
   const read = changes.map((change, at) => readChange(change, `changes[${at}]`));
-  return read.find((change) => typeof change === "string") ?? { changes: read as RequestedChange[], force };
+  return (
+    read.find((change) => typeof change === "string") ?? {
+      changes: read as RequestedChange[],
+      force,
+      ...(groupId !== undefined && { groupId }),
+    }
+  );
 }
 
 export function readTransferRequest(body: Uint8Array): TransferRequest | string {
@@ -36,7 +43,7 @@ export function unknownFields(body: Uint8Array, kind: "members" | "transfer"): r
   if (kind === "transfer") return beyond(request, "", ["to", "isChoice", "isClaim"]);
   const changes: unknown[] = Array.isArray(request["changes"]) ? request["changes"] : [];
   return [
-    ...beyond(request, "", ["changes", "force", "settings", "marks", "ifMarks"]),
+    ...beyond(request, "", ["changes", "force", "settings", "marks", "ifMarks", "groupId"]),
     ...beyond(request["settings"], "settings.", [...limits, "marks"]),
     ...changes.flatMap((one, at) =>
       beyond(one, `changes[${at}].`, ["action", "id", "role", "promote", "locationHint"]),

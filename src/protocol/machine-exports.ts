@@ -34,11 +34,15 @@ export type ImportRequest = {
   readonly described: ExportDescription;
   /** Whether the caller has confirmed that the group's state is lost. */
   readonly isConfirmed: boolean;
-} & (
-  | { readonly step: "stage"; readonly sequence: number }
-  /** Replaces the state of this group, whose only member the node must be. `untold` are the nodes that it has had or will have. */
-  | { readonly step: "install"; readonly groupId: string; readonly untold: readonly string[] }
-);
+} &
+  /** The response has the members that the group gets after the restore, as JSON. */
+  (
+    | { readonly step: "stage"; readonly sequence: number }
+    /** Replaces the state of this group, whose only member the node must be. `untold` are the nodes that it has had or will have. */
+    | { readonly step: "install"; readonly groupId: string; readonly untold: readonly string[] }
+    /** Tells the node that the group has those members. */
+    | { readonly step: "end" }
+  );
 
 /** @param page as the step `read` has returned it */
 export function encodeImport(request: ImportRequest, page: Uint8Array = new Uint8Array()): Uint8Array {

@@ -152,6 +152,7 @@ export class PlaceInGroup {
         proposals: intercept(driver.proposals, { confirm }),
       }),
       membership: {
+        identity: this.belonging.identity,
         joinRequest: (appliedIndex, force) => {
           node.setup.world.expectPromises();
           return this.belonging.joinRequest(appliedIndex, force);

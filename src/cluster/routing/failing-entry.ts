@@ -14,7 +14,8 @@ export function failingEntryError(
   code: ErrorCode,
   details: ErrorDetails,
 ): ApiError | undefined {
-  if (target.machine !== undefined || !["no_leader", "timeout", "unavailable"].includes(code)) return undefined;
+  const isOwn = target.machine === undefined || target.machine === "once";
+  if (!isOwn || !["no_leader", "timeout", "unavailable"].includes(code)) return undefined;
   const view = nodes.view(target);
   const failures = nodes.members(target).flatMap(({ id }) => {
     const { failedEntry } = view.node(id);

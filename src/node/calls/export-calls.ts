@@ -5,6 +5,7 @@
  */
 
 import { concatenate, unlessMalformed } from "../../bytes/records.ts";
+import type { MemberSpecification } from "../../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import { decodeImport, type ExportDescription, type ImportRequest } from "../../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../../protocol/membership.ts";
@@ -57,7 +58,7 @@ export class ExportCalls {
     const { driver, environment } = node;
     if (!(environment.snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());
     const { step, id, sequence, groupId, minIndex } = fieldsIn(parseJson(body));
-    if (step === "open") return this.open(groupId, Number(minIndex), node);
+    if (step === "open") return this.open(groupId, Number(minIndex), node, environment.snapshots);
     const { sender } = driver.snapshots;
     if (step === "close") {
       if (environment.snapshots.cut()?.id === id) sender.end();
@@ -77,10 +78,29 @@ export class ExportCalls {
     if (request === undefined || page === undefined) {
       return badRequest("The body is not a valid import.", node.answeredBy());
     }
-    const refused = request.step === "stage" ? this.stage(request, page, node, snapshots) : this.install(request, node);
+    const returning = this.returning(node);
+    let refused: Refused | null = null;
+    if (request.step === "stage") refused = this.stage(request, page, node, snapshots);
+    else if (request.step === "install") refused = this.install(request, node, snapshots);
+    else if (node.membership.members.length > 1) this.saveReturning(undefined);
+    if (request.step === "stage" && snapshots.staging()?.complete === true) this.saveReturning(returning);
     this.expire(node.nowMs());
     const by = (this.lifecycle.resume()?.node ?? node).answeredBy();
-    return refused === null ? answer(null, by) : refuse(refused, by);
+    return refused === null ? answerJson(returning, by) : refuse(refused, by);
+  }
+
+  /** The others are added back in one change, so an interrupted restore leaves either all members or this node with its record. */
+  private returning({ membership }: Node): readonly MemberSpecification[] {
+    const present = membership.members.map(({ promoting, ...member }) => ({
+      ...member,
+      role: promoting ? "voter" : member.role,
+    }));
+    return present.length > 1 ? present : (this.lifecycle.tables.open().membership.recovery().returning ?? present);
+  }
+
+  private saveReturning(returning: readonly MemberSpecification[] | undefined): void {
+    const { membership } = this.lifecycle.tables.open();
+    this.lifecycle.rewrite(() => membership.saveRecovery({ ...membership.recovery(), returning }));
   }
 
   /**
@@ -97,11 +117,13 @@ export class ExportCalls {
     else driver.scheduler.cancel(this.expire);
   };
 
-  private open(groupId: unknown, minIndex: number, node: Node): Response {
-    const { driver, environment } = node;
+  private open(groupId: unknown, minIndex: number, node: Node, store: MachineSnapshots): Response {
+    const { driver } = node;
     const { log } = driver.raft;
     const nowMs = node.nowMs();
-    const unfit = environment.snapshots.refusal?.() ?? null;
+    // Commands that wait may still create a table.
+    driver.current(nowMs);
+    const unfit = store.exportRefusal();
     if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());
     const isSound = driver.isActive && driver.readRefusal === null;
     const isCurrent = isSound && node.stored.identity.groupId === groupId && log.appliedIndex >= minIndex;
@@ -147,10 +169,9 @@ export class ExportCalls {
   }
 
   /** Makes a forced recovery, with the staged pages in place of the state. A repeated call changes nothing. */
-  private install(request: Step<"install">, node: Node): Refused | null {
+  private install(request: Step<"install">, node: Node, snapshots: MachineSnapshots): Refused | null {
     const { lifecycle } = this;
     const { described, groupId, untold } = request;
-    const { snapshots } = node.environment;
     const { made } = lifecycle.tables.open().membership.recovery();
     if (made?.formerId === groupId && made.restored?.exportId === described.id) return null;
     const [staged, now] = [snapshots.staging(), positionOf(node)];
@@ -160,10 +181,7 @@ export class ExportCalls {
     if (refused !== null) return refused;
     lifecycle.stop();
     try {
-      this.transaction(() => {
-        snapshots.installStaging();
-        lifecycle.openSurvivor();
-      });
+      this.transaction(() => snapshots.installImport(() => lifecycle.openSurvivor()));
     } catch (error) {
       return refusal("foreign_export", `The state machine can't start with the export's tables: ${messageOf(error)}`);
     }

@@ -1,6 +1,6 @@
 /** Stores a node's membership state, the storage ids of its peers, and its last recovery. */
 
-import type { MemberStatus } from "../../protocol/calls.ts";
+import type { MemberSpecification, MemberStatus } from "../../protocol/calls.ts";
 import type { Sql } from "../../state-machine.ts";
 import { memberRecord, type MembershipStatus, type RecoverAnswer } from "../../protocol/membership.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -38,6 +38,8 @@ export interface StoredRecovery {
   } | null;
   /** Members of the former group that may not know of the recovery. */
   readonly untold: readonly NodeId[];
+  /** While a restore has made this node the only member: the members that the group gets back, also from a repetition. */
+  readonly returning?: readonly MemberSpecification[] | undefined;
 }
 
 /** What a node still has to add to the record of members. */

@@ -11,7 +11,7 @@ import { commandOf } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
-import { encodeAttributes } from "../storage/attributes.ts";
+import { encodeAttributes, groupAttributesWith } from "../storage/attributes.ts";
 import { recoveredGroupId } from "../storage/identity.ts";
 import type { MembershipStorage, StoredRecovery } from "./membership-storage.ts";
 
@@ -82,7 +82,9 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   snapshots.closeCut();
   snapshots.discardStaging();
   const term = now.term + 1;
-  const { [wholeGroup]: settings } = now.configuration.attributes;
+  const isRestore = now.exportId !== undefined;
+  const { [wholeGroup]: before } = now.configuration.attributes;
+  const settings = isRestore ? groupAttributesWith(now.configuration, undefined, { restoredMs: now.systemMs }) : before;
   const { locationHint } = now;
   const attributes = {
     ...(settings !== undefined && { [wholeGroup]: settings }),
@@ -101,8 +103,9 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   // This node may have missed changes of the members.
   const former = [...members(now.configuration), ...recorded].filter((id) => id !== node);
   const untold = [...new Set([...former, ...membership.recovery().untold])];
+  const returning = isRestore ? membership.recovery().returning : undefined;
   const restored = now.exportId !== undefined && { restored: { exportId: now.exportId, index } };
-  membership.saveRecovery({ made: { formerId: identity.groupId, answer, ...restored }, untold });
+  membership.saveRecovery({ made: { formerId: identity.groupId, answer, ...restored }, untold, returning });
   return answer;
 }
 

@@ -9,6 +9,7 @@ import type { Snapshot } from "../../raft/message.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../base/refusals.ts";
+import { settingsOf } from "../storage/attributes.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
 import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "../../sql/definitions.ts";
 import { keptResultsTable, refuseHidingNames } from "../../sql/own-names.ts";
@@ -22,6 +23,7 @@ type Values = readonly (SqlValue | Uint8Array)[];
 /** Counts the rows that the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
 const resetCounter = `UPDATE ${counter} SET count = 0`;
+const creation = /\bcreate\s+table\b/i;
 const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
 /** No other statement runs the triggers of a cut. `replace` is also a function, but the statement has `into`. */
 const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
@@ -33,7 +35,11 @@ const commonError = /constraint failed|syntax error|no such |already exists/;
  * not the whole state. The state is never emptied, because a state machine may not be able to start without its rows.
  */
 export class MachineSnapshots extends DefinedSnapshots {
-  private machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
+  machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
+  /** Called when a running state machine may have created a table. */
+  onCreation: (() => void) | null = null;
+  /** The tables that existed once the state machine was created. */
+  private firstTables: readonly string[] = [];
   private isCounting = false;
   private readonly abort: (reason: string) => void;
 
@@ -48,6 +54,7 @@ export class MachineSnapshots extends DefinedSnapshots {
   createMachine(create: (sql: Sql) => StateMachine): StateMachine {
     const machine = create({ exec: (statement, ...bindings) => this.exec(statement, bindings) });
     this.machine = machine;
+    this.firstTables = machineTables(this.sql);
     return machine;
   }
 
@@ -67,10 +74,21 @@ export class MachineSnapshots extends DefinedSnapshots {
     }
   }
 
+  /**
+   * A table that `createStateMachine` leaves unlisted may be meant to stay on its node. One that a command creates has state, and is
+   * only missing because the list was made before. So this returns a reason for it, instead of letting an export lack its rows.
+   */
+  exportRefusal(): string | null {
+    const known = [...this.firstTables, ...this.machine.tables].map(folded);
+    const late = machineTables(this.sql).find((table) => !known.includes(folded(table)));
+    if (late === undefined) return this.refusal();
+    return `the table ${late} was created after the start, and is missing from \`tables\`. Create it in createStateMachine, or make \`tables\` a getter and define changesTables`;
+  }
+
   override openCut(id: string, peer: string, snapshot: Snapshot): void {
     const { sql } = this;
     this.closeCut();
-    const tables = this.describeFor(peer);
+    const tables = this.describeFor(peer, snapshot);
     this.rows.openCut(id, peer, snapshot, tables);
     const select = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB 'raft_cut_*'";
     const sides = sql.exec<{ name: string }>(select).toArray();
@@ -84,7 +102,7 @@ export class MachineSnapshots extends DefinedSnapshots {
 
   override openBareCut(id: string, peer: string, snapshot: Snapshot): void {
     this.closeCut();
-    this.rows.openBareCut(id, peer, snapshot, this.describeFor(peer));
+    this.rows.openBareCut(id, peer, snapshot, this.describeFor(peer, snapshot));
   }
 
   override cutBytes(): number {
@@ -122,7 +140,7 @@ export class MachineSnapshots extends DefinedSnapshots {
   }
 
   /**
-   * Returns why the export that is being received belongs to another state machine, or null. It may lack tables that later code has
+   * Returns why the export that is being received belongs to another state machine, or null. It may lack tables and columns that later code has
    * added. If commands change the tables, it may also have other ones, with other columns.
    */
   importRefusal(): string | null {
@@ -133,20 +151,45 @@ export class MachineSnapshots extends DefinedSnapshots {
       return `it has the tables ${theirs.join(", ")}, and this one has ${ours.join(", ")}`;
     }
     if (this.machine.changesTables !== undefined) return null;
-    const columnsOf = (table: string): string => readShape(this.sql, table).columns.toSorted().join(", ");
     for (const table of arriving) {
       if (!this.tables().map(folded).includes(folded(table))) {
         return `its table ${table} is not among this one's \`tables\``;
       }
-      const [there, here] = [columnsOf(stagedPrefix + table), columnsOf(table)];
-      if (there !== here) return `its table ${table} has the columns ${there}, and this one's has ${here}`;
+      const [there, here] = [this.columnsOf(stagedPrefix + table), this.columnsOf(table)];
+      if (there.every((column) => here.includes(column))) continue;
+      return `its table ${table} has the columns ${there.join(", ")}, and this one's has ${here.join(", ")}`;
     }
     return null;
   }
 
-  /** Returns the tables to send. An export always has their definitions, because it may be restored after commands have changed them. */
-  private describeFor(peer: string): readonly string[] {
-    if (this.areRowsAll && peer !== exportPeer) return this.tables();
+  /**
+   * Replaces the tables by those of the received export. Throws if `start`, which creates the state machine over them, does not
+   * give them the columns that they had. Must run in a transaction.
+   */
+  installImport(start: () => void): void {
+    const fixed = this.machine.changesTables === undefined ? this.tables() : [];
+    const before = fixed.map((table) => this.columnsOf(table).join(", "));
+    this.installStaging();
+    start();
+    for (const [at, table] of fixed.entries()) {
+      const after = this.columnsOf(table).join(", ");
+      if (after !== before[at]) {
+        throw new Error(`the table ${table} would have the columns ${after}, not ${before[at]}`);
+      }
+    }
+  }
+
+  private columnsOf(table: string): readonly string[] {
+    return readShape(this.sql, table).columns.toSorted();
+  }
+
+  /**
+   * Returns the tables to send. An export has their definitions, because it may be restored after they have changed. A restored group
+   * then has those definitions, while a new node has the ones of today's code, so its snapshots have them too.
+   */
+  private describeFor(peer: string, { configuration }: Snapshot): readonly string[] {
+    const isRestored = settingsOf(configuration).marks?.restoredMs !== undefined;
+    if (this.areRowsAll && peer !== exportPeer && !isRestored) return this.tables();
     this.describe(this.definedTables());
     return this.definedTables();
   }
@@ -183,6 +226,7 @@ export class MachineSnapshots extends DefinedSnapshots {
 
   /** The state machine could catch an error that only this node has. The next instance applies the command as all others do. */
   private exec<Row extends SqlRow>(statement: string, bindings: Values): SqlCursor<Row> {
+    if (creation.test(statement)) this.onCreation?.();
     const tokens = this.isCounting ? tokensOf(statement) : [];
     const isCounted = tokens.some(({ key }) => writingWords.has(key));
     try {

@@ -23,7 +23,7 @@ export function attributesOf({ attributes }: Configuration, id: NodeId): MemberA
 }
 
 function groupAttributesOf({ attributes }: Configuration): GroupSettings & { readonly repair?: unknown } {
-  // Only `settingsChange` and `repairChange` write this text.
+  // Only `groupAttributesWith` and `repairChange` write this text.
   return JSON.parse(attributes[wholeGroup] ?? "{}") as GroupSettings;
 }
 
@@ -32,16 +32,23 @@ export function settingsOf(configuration: Configuration): GroupSettings {
   return settings;
 }
 
-/** Returns the change that replaces the settings or some marks, and keeps the state of the group's repair. */
-export function settingsChange(
+/** Returns the group's attributes with other settings or some other marks. They keep the state of the group's repair. */
+export function groupAttributesWith(
   configuration: Configuration,
   settings = settingsOf(configuration),
   changed?: GroupMarks,
-): ConfigurationChange {
+): string {
   const { marks: before, repair } = groupAttributesOf(configuration);
   const marks = changed === undefined ? before : { ...before, ...changed };
-  const attributes = JSON.stringify({ ...settings, marks, repair });
-  return { changes: [{ type: "remove", id: wholeGroup, attributes }], transition: "auto" };
+  return JSON.stringify({ ...settings, marks, repair });
+}
+
+/** Returns the change that sets those attributes. */
+export function settingsChange(...args: Parameters<typeof groupAttributesWith>): ConfigurationChange {
+  return {
+    changes: [{ type: "remove", id: wholeGroup, attributes: groupAttributesWith(...args) }],
+    transition: "auto",
+  };
 }
 
 /** Returns the location hint of a node in wrangler.toml. */

@@ -91,7 +91,7 @@ export function adminOf(using: <Result>(work: (target: Target) => Promise<Result
     restore,
     restoreFrom: (bucket, key) => restore(() => getStream(bucket, key)),
     delete: () => using(erase),
-    create: () => using(createObject),
+    create: async () => void (await using(createObject)),
     replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),
     setNodes: (nodes) => using((target) => setNodes(target, nodes)),
     recover: (node, options) =>
@@ -218,10 +218,10 @@ async function settleDeletion(target: Target): Promise<number | null> {
   throw new ApiError("node_unreachable", message, { ambiguous: false });
 }
 
-/** All callers derive the same group from the deleted one, so they need no agreement. */
-export async function createObject(target: Target): Promise<void> {
+/** All callers derive the same group from the deleted one, so they need no agreement. Returns whether the group was deleted. */
+export async function createObject(target: Target): Promise<boolean> {
   const deletedEpoch = await settleDeletion(target);
-  if (deletedEpoch === null) return;
+  if (deletedEpoch === null) return false;
   const epoch = deletedEpoch + 1;
   const ids = (role: MemberSpecification["role"]): string[] =>
     target.members.filter((member) => member.role === role).map(({ id }) => id);
@@ -232,6 +232,7 @@ export async function createObject(target: Target): Promise<void> {
     learners: ids("learner"),
   };
   await foundGroup(clientOf(target), () => target, { epoch, founding }, true);
+  return true;
 }
 
 async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<void> {

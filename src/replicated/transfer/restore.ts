@@ -35,7 +35,7 @@ const libraryTables = [
 export async function restoreObject(
   target: Target,
   source: ExportSource,
-  create: () => Promise<void>,
+  create: () => Promise<unknown>,
   save?: () => Promise<void>,
 ): Promise<void> {
   const reader = new ExportReader(source);

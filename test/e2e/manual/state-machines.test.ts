@@ -100,7 +100,7 @@ test("the page's test passes, and fails for a counter that leaves its table out 
   };
   expect(await run("whole", counter)).toContain("# pass 1");
   expect(await run("forgetful", counter.replace("allTables(sql)", "[]"))).toMatch(
-    /expected: \|-\s+42\s+actual: \|-\s+2\s/,
+    /machine_warning[^]*expected: \|-\s+42\s+actual: \|-\s+2\s/,
   );
 });
 
@@ -158,6 +158,6 @@ test("the two deploys of a change can each be rolled back", async () => {
 test("the block on an entry that throws lets the group go on", async () => {
   await cluster.restart({ config: configOf("throwing") });
   await add("5");
-  expect(await add("13")).toContain("ApiError");
+  expect(await add("13")).toMatch(/apply\(\) throws at entry \d+/);
   await expect.poll(() => ask("/skip").then(() => ask("/")), patience).toBe("5");
 });

@@ -9,7 +9,7 @@ import { allTables, exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import type { Sql, StateMachine } from "../../../src/state-machine.ts";
 import { Random } from "../../sim/random.ts";
-import { seeds } from "../../support/extent.ts";
+import { extent, seeds } from "../../support/extent.ts";
 import { type Caller, decode, encode, ids, inScene, journal, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 
 const confirmed = { confirm: recoveryConfirmation } as const;
@@ -144,6 +144,111 @@ test.each(seeds({ share: 12, all: 400 }))(
     }),
 );
 
+const messageFaults = {
+  lost: { kind: "lost", noticedAfterMs: 30 },
+  "lost in silence": { kind: "lost", noticedAfterMs: null },
+  late: { kind: "arrives", afterMs: 3000, givenUpAfterMs: 30 },
+} as const;
+
+test.each(Object.entries(messageFaults))(
+  "a restore succeeds although any one of its messages is %s",
+  async (_, delivery) => {
+    const step = extent({ share: 4, all: 1 });
+    for (let [position, isReached] = [0, true]; isReached; position += step) {
+      isReached = await inScene(new Scene(position + 1, plain), async (scene) => {
+        await fill(scene, 2);
+        const [file, rows] = [await scene.run(exported), scene.rows(scene.leader()!)];
+        await fill(scene, 1);
+        const caller = scene.caller();
+        let seen = 0;
+        scene.network.rules.add(({ from, to }) =>
+          [from, to].includes(caller.actor.name) && seen++ === position ? delivery : null,
+        );
+        const restoring = scene.run(() => caller.group().$admin.restore(file, confirmed), caller);
+        await expect(restoring).resolves.toBeUndefined();
+        await scene.pass(5000);
+        await expectGroup(scene, rows);
+        return seen > position;
+      });
+    }
+  },
+);
+
+test("a late removal of members does not reach the group that a restore has made since", () =>
+  inScene(new Scene(1, plain), async (scene) => {
+    await fill(scene, 2);
+    const [file, rows] = [await scene.run(exported), scene.rows(scene.leader()!)];
+    let seen = 0;
+    scene.network.rules.add(({ what }) => (what === "/change-members" && seen++ === 0 ? messageFaults.late : null));
+    await restore(scene, file);
+    expect(seen).toBeGreaterThan(2);
+    await scene.pass(5000);
+    await expectGroup(scene, rows);
+  }));
+
+test("the repetition of a restore whose caller has left brings back members that RAFT_MEMBERS does not list", () =>
+  inScene(new Scene(1, plain), async (scene) => {
+    const members = ["m1", "m2", "m3", "m4", "m5"];
+    await fill(scene, 2);
+    const [file, rows] = [await scene.run(exported), scene.rows(scene.leader()!)];
+    await scene.run((caller) => caller.group().$admin.setNodes(members.map((id) => ({ id, locationHint: "weur" }))));
+    const caller = scene.caller();
+    void scene.begin(caller, () => caller.group().$admin.restore(file, confirmed));
+    await scene.timeline.run(scene.nowMs + 60_000, () => scene.logs.some((line) => line.includes('"recovery"')));
+    caller.actor.alive = false;
+    await scene.pass(60_000);
+    expect((await scene.run((other) => other.group().$admin.status())).nodes).toHaveLength(1);
+    await restore(scene, file);
+    await expectGroup(scene, rows, "own", members);
+  }));
+
+test("all nodes of a restored group have the export's definitions, although the code now creates other ones", () =>
+  inScene(
+    new Scene(1, withTables(`${journalTable}; CREATE TABLE seats (seat UNIQUE, price DEFAULT 1)`)),
+    async (scene) => {
+      const file = await scene.run(exported);
+      scene.nodeClass = withTables(`${journalTable}; CREATE TABLE seats (seat, price DEFAULT 2)`);
+      await restore(scene, file, "copy");
+      await scene.run((caller) => caller.group("copy").$admin.replaceNode("n1", { id: "n4" }));
+      for (const id of ["n2", "n3", "n4"]) {
+        const [row] = scene.node(id, "copy").sql.exec("SELECT sql FROM sqlite_schema WHERE name = 'seats'").toArray();
+        expect(row?.["sql"]).toContain("seat UNIQUE, price DEFAULT 1");
+      }
+    },
+  ));
+
+test("an export that lacks a column is restored if createStateMachine adds it, and refused otherwise", () =>
+  inScene(new Scene(1, plain), async (scene) => {
+    await fill(scene, 2);
+    const [file, rows] = [await scene.run(exported), scene.rows(scene.leader()!)];
+    scene.nodeClass = withTables("CREATE TABLE journal (number INTEGER PRIMARY KEY, text TEXT NOT NULL, note)");
+    await expect(restore(scene, file, "other")).rejects.toThrow(/^Nothing was restored.*not note, number, text/);
+    scene.nodeClass = nodeClassOf((sql) => {
+      const machine = journal(sql);
+      const isMissing =
+        sql.exec("SELECT 1 FROM pragma_table_info('journal') WHERE name = 'note'").toArray().length === 0;
+      if (isMissing) sql.exec("ALTER TABLE journal ADD COLUMN note DEFAULT 'none'");
+      return machine;
+    });
+    await restore(scene, file, "copy");
+    await expectGroup(
+      scene,
+      rows.map((row) => [...row, "none"]),
+      "copy",
+    );
+  }));
+
+test("a foreign export says that it has created a deleted group, which a damaged one does not do", () =>
+  inScene(new Scene(1, withTables("CREATE TABLE seats (a)")), async (scene) => {
+    const file = await scene.run((caller) => exported(caller, "other"));
+    scene.nodeClass = plain;
+    await fill(scene, 1);
+    await scene.run((caller) => caller.group().$admin.delete());
+    await expect(restore(scene, file.subarray(0, -1))).rejects.toThrow("cut off");
+    await expect(fill(scene, 1)).rejects.toMatchObject({ code: "group_deleted" });
+    await expect(restore(scene, file)).rejects.toThrow("The deleted group exists again");
+  }));
+
 test("a restore needs the confirmation if the group has taken a command, but not to repeat itself", () =>
   inScene(new Scene(1, plain), async (scene) => {
     await fill(scene, 2);
@@ -277,11 +382,27 @@ test("an export fails aloud if its node restarts or a command changes the tables
     const events = [async () => scene.deploy(scene.nodeClass), () => scene.run((caller) => caller.propose("migrate"))];
     for (const event of events) {
       const reading = scene.begin(scene.caller(), (caller) => exported(caller, "own", 1000)).catch(String);
-      await scene.pass(2500);
+      await scene.pass(1000);
       await event();
       expect(await scene.finish(reading)).toContain("The export has failed");
     }
   }));
+
+test("a table that a command has created outside of `tables` is logged at once, and no export leaves it out", () => {
+  const create = (sql: Sql): StateMachine => {
+    const inner = journal(sql);
+    const apply: StateMachine["apply"] = (commands) => {
+      sql.exec("CREATE TABLE IF NOT EXISTS waitlist (guest)");
+      return inner.apply(commands);
+    };
+    return { ...inner, tables: allTables(sql), apply };
+  };
+  return inScene(new Scene(1, nodeClassOf(create)), async (scene) => {
+    await fill(scene, 1);
+    expect(scene.logs.join()).toMatch(/machine_warning[^}]*waitlist/);
+    await expect(scene.run(exported)).rejects.toThrow("waitlist was created after the start");
+  });
+});
 
 test("a full group is exported, and is restored once it is deleted", () =>
   inScene(new Scene(1, plain, { RAFT_STORE: { maxBytes: 8_000_000 } }), async (scene) => {
