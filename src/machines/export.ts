@@ -10,7 +10,7 @@ import { ApiError } from "../cluster/base/errors.ts";
 import { parseJson } from "../protocol/json.ts";
 import { type ExportDescription, type ExportRequest, transferPath } from "../protocol/machine-exports.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
-import { exportFormats, ExportInput, FrameWriter } from "../replicated/transfer/export-frames.ts";
+import { exportFormats, ExportInput, FrameWriter } from "../cluster/streams/export-frames.ts";
 import { type ExportSource, openSource } from "../replicated/transfer/restore.ts";
 import { callOnce, explaining, persist } from "./transfer-calls.ts";
 

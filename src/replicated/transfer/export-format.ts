@@ -2,14 +2,20 @@
  * Encodes and verifies exports, whose first byte is the number of their format.
  *
  * 1. The SHA-256 of the rest, and one value with all pages. It is the only format that 0.3.0 reads.
- * 2. Frames (`export-frames.ts`): a header, and the pages.
+ * 2. Frames (`src/cluster/streams/export-frames.ts`): a header, and the pages.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import { decodeValue, encodeValue } from "../codec/values.ts";
-import { digestBytes, exportFormats, ExportInput, FrameWriter, maxPieceBytes } from "./export-frames.ts";
+import {
+  digestBytes,
+  exportFormats,
+  ExportInput,
+  FrameWriter,
+  maxPieceBytes,
+} from "../../cluster/streams/export-frames.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import type { Page } from "./table-pages.ts";
 

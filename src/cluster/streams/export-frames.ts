@@ -8,7 +8,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
-import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
+import { type ChunkReader, chunkReader } from "../routing/transport/chunk-reader.ts";
 
 /** The first byte of an export. Replicated objects have the first two, and a user's own state machine has the third. */
 export const exportFormats = { whole: 1, framed: 2, machine: 3 } as const;
