@@ -1,25 +1,41 @@
-/** Remembers the results of an instance's calls that have stored nothing, so that a repetition does not change its fields again. */
+/** Remembers an instance's calls that have stored nothing, so that a repetition does not change its fields again. */
 
-/** For all objects of the isolate. Beyond it the oldest results go, and a repetition of their calls runs again. */
+import { encodeResult } from "../codec/call-codec.ts";
+import { interrupted } from "../codec/claim.ts";
+
+/** For all objects of the isolate. Beyond it the oldest results go, and a repetition of their calls fails. */
 const maxBytes = 4 * 1024 * 1024;
 /** A few long results must not push out all the others. */
 const maxResultBytes = 64 * 1024;
 /** What a result takes beside its bytes. */
 const entryBytes = 256;
+/** The isolate knows at least so many of its latest calls, whatever their results, and at most twice as many. */
+const minCalls = 16_384;
 
-const recent = { results: new Map<string, Uint8Array>(), bytes: 0, instances: 0 };
+const recent = {
+  results: new Map<string, Uint8Array>(),
+  bytes: 0,
+  instances: 0,
+  calls: new Set<string>(),
+  olderCalls: new Set<string>(),
+};
 
 export class RecentReads {
   /** A result of an earlier instance may come from a deposed leader, and so was never valid. */
   private readonly prefix = `${(recent.instances += 1)} `;
 
   find(call: string): Uint8Array | undefined {
-    return recent.results.get(this.prefix + call);
+    const key = this.prefix + call;
+    if (!recent.calls.has(key) && !recent.olderCalls.has(key)) return undefined;
+    return recent.results.get(key) ?? lostResult();
   }
 
   add(call: string, result: Uint8Array): void {
+    const key = this.prefix + call;
+    if (recent.calls.size >= minCalls) [recent.olderCalls, recent.calls] = [recent.calls, new Set()];
+    recent.calls.add(key);
     if (result.length > maxResultBytes) return;
-    recent.results.set(this.prefix + call, result.slice());
+    recent.results.set(key, result.slice());
     recent.bytes += entryBytes + result.length;
     for (const [oldest, { length }] of recent.results) {
       if (recent.bytes <= maxBytes) return;
@@ -27,4 +43,9 @@ export class RecentReads {
       recent.bytes -= entryBytes + length;
     }
   }
+}
+
+function lostResult(): Uint8Array {
+  const cause = new Error("It has stored nothing. Its response was lost, and the object has no copy of the result.");
+  return encodeResult({ kind: "threw", error: interrupted(cause) }, "");
 }
