@@ -71,7 +71,7 @@ export class WrappedFetch {
   }
 
   async send(target: Target, send: Send): Promise<Response> {
-    let next = this.next ?? this.sendNext(await packRequest(this.request));
+    let next = this.next ?? this.sendNext(await packRequest(this.request, target.timeoutMs));
     for (;;) {
       this.signal.throwIfAborted();
       const result = await send(next.args);

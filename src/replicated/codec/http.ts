@@ -1,6 +1,7 @@
 /** Carries the requests and responses of a wrapped class as values, so that `fetch` is a call like any other. */
 
 import { concatenate } from "../../bytes/records.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
 import { type BodySource, completeStream, sourceOf } from "./body.ts";
 
@@ -30,14 +31,14 @@ export interface PackedResponse extends PackedMessage {
   readonly statusText: string;
 }
 
-export async function packRequest(request: Request): Promise<PackedRequest> {
+export async function packRequest(request: Request, timeoutMs: number): Promise<PackedRequest> {
   const { method, cf, cache } = request;
   const headers = [...request.headers];
   for (const name of cache === undefined ? [] : ["cache-control", "pragma"]) {
     if (!request.headers.has(name)) headers.push([name, "no-cache"]);
   }
   const source = request.body && sourceOf(request.body);
-  const body = source && (await readBody(source, "request"));
+  const body = source && (await readInTime(source, "request", timeoutMs));
   return { url: request.url.replace(/#.*/s, ""), method, headers, cf, body, length: source?.length };
 }
 
@@ -101,6 +102,23 @@ export function splitResponse(response: unknown): {
   const { status, statusText, headers, body } = response;
   const source = body && sourceOf(body);
   return { head: { status, statusText, headers: [...headers], body: null, length: source?.length }, source };
+}
+
+/** Reads a body before its call is sent. A request can be the slow upload of a client, so its time begins anew with each chunk. */
+export async function readInTime(source: BodySource, of: "argument" | "request", ms: number): Promise<Uint8Array> {
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const giveUp = (): void => {
+    const message = `A stream in this call's ${of} was still open after a wait of ${ms} ms, so the call has not run. durable-raft reads it whole first. Send it in parts, or use a WebSocket.`;
+    reject(new ApiError("timeout", message));
+    source.cancel();
+  };
+  let timer = setTimeout(giveUp, ms);
+  const restart = (): void => {
+    clearTimeout(timer);
+    timer = setTimeout(giveUp, ms);
+  };
+  const reading = readBody(source, of, of === "request" ? restart : undefined);
+  return await Promise.race([late, reading]).finally(() => clearTimeout(timer));
 }
 
 export async function readBody(source: BodySource, of: string, progress?: () => void): Promise<Uint8Array> {

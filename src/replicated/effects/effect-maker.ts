@@ -5,7 +5,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { measure } from "../../support/size.ts";
 import { maxJsonLength } from "../codec/bounded-json.ts";
-import { needsDeploy } from "../codec/call-codec.ts";
+import { isLibraryMethod, needsDeploy, noSuchMethod } from "../codec/call-codec.ts";
 import { classTarget, effectHosts, groupEnvironment } from "../calls/deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
@@ -152,6 +152,7 @@ async function callService({ service, call, args = [] }: ServiceEffect, env: obj
 async function callObject(effect: ObjectEffect, id: string, endsMs: number, env: object): Promise<Outcome> {
   const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
   if (namespace === undefined) return missing(effect.object);
+  if (isLibraryMethod(effect.call)) return { kind: "threw", value: noSuchMethod(effect.call) };
   // The object may have forgotten an earlier try, and would make the call again.
   if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
   const target = classTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);

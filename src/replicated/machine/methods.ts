@@ -1,6 +1,6 @@
 /** Runs the code of a class, completely or not at all. */
 
-import { encodeResult } from "../codec/call-codec.ts";
+import { encodeResult, noSuchMethod } from "../codec/call-codec.ts";
 import { encodeError, encodeOutcome, maxResultBytes } from "../codec/outcome.ts";
 import { isHalfRestored, isVacant, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
@@ -508,5 +508,5 @@ function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
 
 function missingMethod(method: string): TypeError {
   if (method === alarmMethod) return new TypeError("setAlarm() needs a method alarm() in the class.");
-  return new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
+  return noSuchMethod(method);
 }

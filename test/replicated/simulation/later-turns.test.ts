@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type Replica, replicate } from "../../../src/index.ts";
 import { outsideRuns } from "../../../src/replicated/sandbox/late-code.ts";
+import { callLibrary } from "../../../src/replicated/caller/stub.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { Random } from "../../sim/random.ts";
 import { StoredObject } from "../../system/object.ts";
@@ -131,7 +132,7 @@ describe.for([false, true])("with an unseen wait: %s", (isUnseen) => {
   test("a later turn can't write to a table that is being moved here", async () => {
     const schema = [{ type: "table", name: "notes", tbl_name: "notes", sql: definition }];
     const begin = { copy: 1, source: "plain", step: 0, tables: ["notes"], schema };
-    expect(await call((stub) => (Reflect.get(stub, importMethod) as (step: object) => Promise<number>)(begin))).toBe(1);
+    expect(await call((stub) => callLibrary(stub, importMethod, [begin]))).toBe(1);
     expect(await call((stub) => stub.add(isUnseen))).toContain("notes is being moved here");
     expect(await call((stub) => stub.count())).toBe(0);
   });

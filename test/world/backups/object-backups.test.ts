@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
 import { Registry } from "../../../src/cluster/objects/registry.ts";
 import { replicate, runBackups } from "../../../src/index.ts";
+import { callLibrary } from "../../../src/replicated/caller/stub.ts";
 import { residenceMethod } from "../../../src/replicated/transfer/residence.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
@@ -122,9 +123,7 @@ describe.each([
     play(new Rooms(Class), async (world) => {
       const names = ["exported", "probed", "refused"];
       await world.room("exported", async ({ $admin }) => await (await $admin.exportStream()).cancel());
-      await world.room("probed", (room) =>
-        (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to: 0 }),
-      );
+      await world.room("probed", (room) => callLibrary(room, residenceMethod, [{ to: 0 }]));
       await expect(world.sayIfMoved("refused")).rejects.toThrow("is in its plain class");
       await world.say("1", "emptied");
       await world.room("emptied", (room) => room.clear());
@@ -144,7 +143,7 @@ describe.each([
   test("are neither listed nor backed up after an interrupted moveTables, until a retry has copied all rows", () =>
     play(new Rooms(Class), async (world) => {
       const send = (step: object): Promise<unknown> =>
-        world.room("a", (room) => (Reflect.get(room, importMethod) as (step: object) => Promise<number>)(step));
+        world.room("a", (room) => callLibrary(room, importMethod, [step]));
       const schema = [{ type: "table", name: "lines", tbl_name: "lines", sql: "CREATE TABLE lines (text)" }];
       const check = { source: "plain", tables: ["lines"], schema };
       const page = { source: "plain", table: "lines", key: ["rowid"], columns: ["rowid", "text"], rows: [[1, "1"]] };
@@ -206,7 +205,7 @@ describe.each([
 test("an object is listed and backed up once it has moved in, and keeps that backup after it has moved back", () =>
   play(new Rooms(Room), async (world) => {
     const stateAfter = async (to: number): Promise<string | undefined> => {
-      await world.room("a", (room) => (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to }));
+      await world.room("a", (room) => callLibrary(room, residenceMethod, [{ to }]));
       await world.sleep(2000);
       return (await world.http("objects/ROOM")).objects[0]?.state;
     };
@@ -362,9 +361,7 @@ test("an id that an object has left without a backup is not listed", () =>
       [2, 1],
       [3, 0],
     ] as const) {
-      await world.room("3f".repeat(32), (room) =>
-        (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to }),
-      );
+      await world.room("3f".repeat(32), (room) => callLibrary(room, residenceMethod, [{ to }]));
       await world.sleep(2000);
       expect((await world.http("objects/ROOM")).objects).toHaveLength(rows);
     }

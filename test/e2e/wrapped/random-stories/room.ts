@@ -29,6 +29,7 @@ export class Room extends DurableObject {
   /** A signal that nothing keeps may never fire. */
   private readonly signals = new Map<string, AbortSignal>();
   private abandonedLabel: string | undefined;
+  private pages = 0;
 
   constructor(ctx: DurableObjectState, env: Cloudflare.Env) {
     super(ctx, env);
@@ -96,6 +97,11 @@ export class Room extends DurableObject {
 
   hasPinged(name: string): boolean[] {
     return this.ctx.getWebSockets(name).map((socket) => this.ctx.getWebSocketAutoResponseTimestamp(socket) !== null);
+  }
+
+  /** Changes only a field, so no entry of the log records the call. */
+  nextPage(length: number): { page: number; text: string } {
+    return { page: (this.pages += 1), text: "x".repeat(length) };
   }
 
   identity(): string {

@@ -26,7 +26,10 @@ export interface Exchange {
   readonly body: "bytes" | "gzip" | "buffers";
 }
 
-/** `client` and `node` count around those that are connected or running at the time. A step without a client does nothing. */
+/**
+ * `client` and `node` count around those that are connected or running at the time. A step without a client does nothing.
+ * `names` count around those of the library's own commands.
+ */
 export type Step =
   | { readonly kind: "join"; readonly node: number; readonly tag: string }
   | { readonly kind: "call"; readonly action: Action }
@@ -36,6 +39,8 @@ export type Step =
   | { readonly kind: "upload"; readonly exchange: Exchange }
   | { readonly kind: "giveUp" | "reach" | "abandonedAlarm" }
   | { readonly kind: "race"; readonly calls: readonly Code[] }
+  | { readonly kind: "byName"; readonly names: readonly number[]; readonly consistency: "linearizable" | "stale" }
+  | { readonly kind: "lostResponse"; readonly length: number; readonly others: number }
   | { readonly kind: "overtake"; readonly value: number }
   | { readonly kind: "alarm" | "failingAlarm" | "wakingAlarm" }
   | { readonly kind: "backUp" | "restore" | "hibernate" | "loseLeader" | "returnNode" };
@@ -49,7 +54,21 @@ const tags = ["red", "blue"];
  */
 export function* drawChapters(seed: number, mayWait: boolean): Generator<Step[], never> {
   const [random, forRaces] = [new Random(seed), new Random(seed, "races")];
-  for (;;) yield mayWait ? withRaces(forRaces, drawChapter(random, true)) : drawChapter(random, false);
+  const forStubs = new Random(seed, "stubs");
+  for (;;) {
+    const steps = mayWait ? withRaces(forRaces, drawChapter(random, true)) : drawChapter(random, false);
+    yield [...steps, ...drawUsesOfStub(forStubs)];
+  }
+}
+
+/** The results of 80 other calls, with 60,000 characters each, are more than a node keeps in memory. */
+function drawUsesOfStub(random: Random): Step[] {
+  const names = Array.from({ length: 8 }, () => random.below(1000));
+  const length = random.pick([10, 60_000, 70_000, 500_000]);
+  return [
+    { kind: "byName", names, consistency: random.pick(["linearizable", "stale"] as const) },
+    { kind: "lostResponse", length, others: length === 60_000 ? 80 : 0 },
+  ];
 }
 
 /** A race comes before each loss, so that the next leader must have its rows, and one comes at the end, so that this leader runs one. */

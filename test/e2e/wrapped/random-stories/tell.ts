@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { control } from "../../../../src/local/control.ts";
 import { startCluster, type TestCluster } from "../../../../src/local/testing.ts";
 import type { Format } from "../../../../src/settings/format.ts";
+import { libraryMethods } from "../../../support/library-methods.ts";
 import { steady } from "../../../support/steady-timing.ts";
 import { drawChapters, nodes, type Step, vanishedCode } from "./story.ts";
 import { Twin } from "./twin.ts";
@@ -121,6 +122,12 @@ class Story {
         return undefined;
       case "reach":
         return deepStrictEqual(...(await this.outcomes("reach")));
+      case "byName": {
+        const names = step.names.map((position) => around(libraryMethods("identity"), position));
+        return deepStrictEqual(...(await this.outcomes("byName", names, step.consistency)));
+      }
+      case "lostResponse":
+        return deepStrictEqual(...(await this.outcomes("lostResponse", step.length, step.others)));
       case "abandonedAlarm":
         return await this.both((twin) => twin.abandonAlarm());
       case "upload":

@@ -1,6 +1,6 @@
 /** Serves a room as a plain object and as a wrapped one, at `/KIND/NAME/COMMAND`. */
 
-import { replicas, replicate } from "../../../../src/index.ts";
+import { type ReplicaOptions, replicas, replicate } from "../../../../src/index.ts";
 import { internalPath, objectName } from "../../../../src/protocol/calls.ts";
 import { raceTables } from "./racer.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";
@@ -53,11 +53,17 @@ interface Env {
   readonly WRAPPED: DurableObjectNamespace<WrappedRoom>;
 }
 
+interface Pages {
+  nextPage(length: number): Promise<{ page: number }>;
+}
+
 interface Subject {
   readonly namespace: Env["PLAIN"];
   readonly stub: { fetch(request: Request): Promise<Response> };
   /** The Durable Objects behind the stub. */
   readonly objects: readonly { crash(): Promise<void> }[];
+  /** Returns another stub. That of a wrapped room loses the first response with a page, after `meanwhile` has run. */
+  open(options: ReplicaOptions, meanwhile?: () => Promise<unknown>): Pages;
   backUp(): Promise<Response>;
   restore(backup: Request): Promise<unknown>;
 }
@@ -68,6 +74,7 @@ function plain(env: Env, name: string): Subject {
     stub,
     namespace: env.PLAIN,
     objects: [stub],
+    open: () => env.PLAIN.getByName(name),
     backUp: async () => Response.json(await stub.state()),
     restore: async (backup) => {
       await stub.load(await backup.json<Stored>());
@@ -82,9 +89,58 @@ function wrapped(env: Env, name: string): Subject {
     stub,
     namespace: replicas(env.WRAPPED) as unknown as Env["PLAIN"],
     objects: nodes.map((node) => env.WRAPPED.getByName(objectName(name, node))),
+    open: (options, meanwhile) =>
+      replicas(meanwhile ? losingPage(env.WRAPPED, meanwhile) : env.WRAPPED).getByName(name, {
+        ...options,
+        timeoutMs: 40_000,
+      }),
     backUp: async () => new Response(await stub.$admin.export()),
     restore: async (backup) => await stub.$admin.restore(await backup.bytes()),
   };
+}
+
+function losingPage(namespace: Env["WRAPPED"], meanwhile: () => Promise<unknown>): Env["WRAPPED"] {
+  let isLost = false;
+  const getByName = (name: string) => ({
+    async fetch(input: RequestInfo, init?: RequestInit): Promise<Response> {
+      const response = await namespace.getByName(name).fetch(input, init);
+      if (isLost || !response.ok || !response.url.endsWith(internalPath.propose)) return response;
+      isLost = true;
+      await Promise.all([response.arrayBuffer(), meanwhile()]);
+      throw Object.assign(new Error("Network connection lost."), { retryable: true });
+    },
+  });
+  const idFromName = (name: string): DurableObjectId => namespace.idFromName(name);
+  return { getByName, idFromName, idFromString: (text: string) => namespace.idFromString(text) } as never;
+}
+
+/** Returns how often the room has run a call whose response is lost. The call may fail as interrupted. */
+async function lostResponse(subject: Subject, length: number, others: number): Promise<number> {
+  const stub = subject.open({});
+  let made = 0;
+  const meanwhile = async (): Promise<void> => {
+    for (; made < others; made += 1) await stub.nextPage(length);
+  };
+  const { page: before } = await stub.nextPage(0);
+  await subject
+    .open({}, meanwhile)
+    .nextPage(length)
+    .catch((error: unknown) => {
+      if (!("interrupted" in (error as Error))) throw error;
+    });
+  return (await stub.nextPage(0)).page - before - made - 1;
+}
+
+/** The argument would make `#import` delete all stored values. */
+async function callByName(subject: Subject, names: readonly string[], options: ReplicaOptions): Promise<string[]> {
+  const page = { copy: 1, table: "replicated_values", rows: [], columns: ["key", "value"], key: ["key"] };
+  const outcomes: string[] = [];
+  for (const name of names) {
+    const method = Reflect.get(subject.open(options), name) as (argument: unknown) => Promise<unknown>;
+    const outcome = await method(page).then(() => "returned", String);
+    outcomes.push(`${name}: ${/no method|does not implement/.test(outcome) ? "missing" : outcome}`);
+  }
+  return outcomes;
 }
 
 /** Returns when the object has finished its work and left the memory. Its sockets stay. */
@@ -134,6 +190,8 @@ async function run(subject: Subject, name: string, command: string, request: Req
   if (command === "alarmRun") return alarmRuns.get(args[0] as string);
   if (command === "giveUp") return await giveUp(subject, args[0] as string);
   if (command === "reach") return await reach(subject, name);
+  if (command === "lostResponse") return await lostResponse(subject, args[0] as number, args[1] as number);
+  if (command === "byName") return await callByName(subject, args[0] as string[], { consistency: args[1] as "stale" });
   if (command === "wait") return waits.get(args[0] as string);
   if (command === "release") return void waits.set(args[0] as string, "released");
   if (command === "shut") return void shutNodes.set(name, args[0]);

@@ -1,0 +1,74 @@
+/** Tests that a stub reaches only the methods of its class, and that no open stream holds it up. */
+
+import { newHttpBatchRpcSession } from "capnweb";
+import { afterAll, expect, test } from "vitest";
+import { readDeployment } from "../../../scripts/lib/deployment.ts";
+import { startWorkers } from "../../../src/local/local-worker.ts";
+import { libraryMethods } from "../../support/library-methods.ts";
+import { steady } from "../../support/steady-timing.ts";
+
+const { compatibilityDate, compatibilityFlags } = readDeployment();
+const miniflare = await startWorkers([
+  {
+    name: "tallies",
+    entry: "test/e2e/wrapped/stub-limits/worker.ts",
+    objects: { plain: "Plain", wrapped: "Wrapped", own: "Own", movable: "Movable", moved: "Moved" },
+    variables: { ...steady, RAFT_FORMAT: "0.5" },
+    compatibilityDate,
+    compatibilityFlags,
+  },
+]);
+afterAll(() => miniflare.dispose());
+const url = await miniflare.unsafeGetDirectURL("tallies");
+
+/** With it, `#import` would delete all stored values. */
+const argument = { copy: 1, table: "replicated_values", rows: [], columns: ["key", "value"], key: ["key"] };
+
+async function call(binding: string, way: string, method: string, name = way.replaceAll(/\W/g, "")): Promise<unknown> {
+  if (way === "Cap'n Web") {
+    const session: object = newHttpBatchRpcSession(new URL(`/${binding}/${name}`, url).href);
+    return await (Reflect.get(session, method) as (given: unknown) => Promise<unknown>)(argument).catch(String);
+  }
+  const body = JSON.stringify({ binding, name, way, method, argument });
+  return await (await fetch(url, { method: "POST", body })).json();
+}
+
+const ways = ["stub", "stale", "duplicate", "another object", "Cap'n Web", "effect"];
+
+test.each(["wrapped", "own"].flatMap((binding) => ways.map((way) => [binding, way])))(
+  "the library's commands are missing methods, and change nothing: %s class, %s",
+  async (binding, way) => {
+    const [names, object] = [libraryMethods("add"), way.replaceAll(/\W/g, "")];
+    expect(names).toContain("#import");
+    await call(binding, way, "add");
+    const outcomes = [];
+    for (const name of names) outcomes.push(await call(binding, way, name));
+    expect(outcomes).toEqual(
+      names.map((name) => `TypeError: There is no method ${name}() that can be called from elsewhere.`),
+    );
+    expect(await call(binding, "stub", "add", object)).toBe(2);
+  },
+);
+
+test.each(["wrapped", "own"])("a method of the class can have another name that begins with #: %s", async (binding) => {
+  expect(await call(binding, "stub", "#tag", "tagged")).toBe("own");
+});
+
+test("the stub of an object that is still plain does not reach the command that moves it", async () => {
+  expect(await call("moved", "unmoved", "add")).toBe(1);
+  expect(await call("moved", "unmoved", "$move")).toContain("There is no method $move()");
+});
+
+test.concurrent.for(["silent", "endless", "second", "response", "fetch"])(
+  "a call whose stream stays open times out without running, cancels the stream, and lets the next call go: %s",
+  async (kind) => {
+    expect(await call("wrapped", "open", kind, kind)).toEqual([
+      expect.stringMatching(/stream.*3000 ms.*has not run/),
+      2,
+    ]);
+  },
+);
+
+test.concurrent("an upload through fetch can take longer than the timeout while it makes progress", async () => {
+  expect(await call("wrapped", "upload", "")).toBe(80);
+});

@@ -1,0 +1,135 @@
+/** Calls methods by their names in each way that leads to an object, and passes streams that stay open. */
+
+// The stubs are `Loose`.
+// oxlint-disable typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return, typescript/no-unsafe-argument
+
+import { newHttpBatchRpcResponse } from "capnweb";
+import { DurableObject } from "cloudflare:workers";
+import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../src/index.ts";
+import type { Loose } from "../twins/desk.ts";
+
+class Tally extends DurableObject {
+  add(): number {
+    const count = (this.ctx.storage.kv.get<number>("count") ?? 0) + 1;
+    this.ctx.storage.kv.put("count", count);
+    return count;
+  }
+
+  "#tag"(): string {
+    return "own";
+  }
+
+  async relay(stub: Loose, name: string, argument: unknown): Promise<unknown> {
+    return await stub[name](argument);
+  }
+
+  override async fetch(request: Request): Promise<Response> {
+    return new Response(await request.text());
+  }
+}
+
+export class Plain extends Tally {}
+export class Wrapped extends replicate(Tally) {}
+export class Moved extends replicate(Tally) {}
+export class Movable extends movable(Tally, { to: "moved" }) {}
+
+export class Own extends Replicated {
+  add(): number {
+    const count = (this.ctx.storage.kv.get<number>("count") ?? 0) + 1;
+    this.ctx.storage.kv.put("count", count);
+    return count;
+  }
+
+  "#tag"(): string {
+    return "own";
+  }
+
+  order(object: string, name: string, call: string, argument: unknown): string {
+    // oxlint-disable-next-line unicorn/no-thenable
+    return this.after({ object, name, call, args: [argument], then: "ended" });
+  }
+
+  ended(result: EffectResult): void {
+    this.ctx.storage.kv.put(result.id, result.ok ? "returned" : String(result.error));
+  }
+
+  outcome(id: string): unknown {
+    return this.ctx.storage.kv.get(id);
+  }
+}
+
+interface Order {
+  readonly binding: string;
+  readonly name: string;
+  readonly way: string;
+  readonly method: string;
+  readonly argument: unknown;
+}
+
+const stubOf = (env: Loose, { binding, name }: Pick<Order, "binding" | "name">, options: object = {}): Loose =>
+  replicas(env[binding]).getByName(name, { timeoutMs: 40_000, ...options });
+
+/** A stream that gets a chunk every 50 ms, and ends after so many. */
+function slowStream(chunks: number, canceled?: () => void): ReadableStream {
+  let left = chunks;
+  const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
+    await scheduler.wait(50);
+    if ((left -= 1) < 0) controller.close();
+    else controller.enqueue(Uint8Array.of(97));
+  };
+  return new ReadableStream({ pull, ...(canceled && { cancel: canceled }) });
+}
+
+const timeoutMs = 3000;
+
+const openCalls: Record<string, (stub: Loose, canceled: () => void) => Promise<unknown>> = {
+  silent: (stub, cancel) => stub.add(new ReadableStream({ cancel })),
+  endless: (stub, cancel) => stub.add(slowStream(Infinity, cancel)),
+  second: (stub, cancel) => stub.add(new IdentityTransformStream().readable, new ReadableStream({ cancel })),
+  response: (stub, cancel) => stub.add(new Response(new ReadableStream({ cancel }))),
+  fetch: (stub, cancel) => stub.fetch("http://tally/", { method: "POST", body: new ReadableStream({ cancel }) }),
+};
+
+const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
+  stub: (env, order) => stubOf(env, order)[order.method](order.argument),
+  stale: (env, order) => stubOf(env, order, { consistency: "stale" })[order.method](order.argument),
+  duplicate: (env, order) => stubOf(env, order).dup()[order.method](order.argument),
+  "another object": (env, order) => env.plain.getByName("a").relay(stubOf(env, order), order.method, order.argument),
+  async effect(env, { binding, name, method, argument }) {
+    const sender = stubOf(env, { binding: "own", name: `sender for ${name}` });
+    const id = await sender.order(binding, name, method, argument);
+    for (; ; await scheduler.wait(10)) {
+      const outcome = await sender.outcome(id);
+      if (outcome !== undefined) return outcome;
+    }
+  },
+  // Below format 0.5 no object moves, so the stub passes the call to the plain one.
+  unmoved: (env, { name, method, argument }) =>
+    (
+      replicas(env.moved, { ...env, RAFT_FORMAT: "0.4" })
+        .movingFrom(env.movable)
+        .getByName(name) as Loose
+    )[method](argument),
+  async open(env, order) {
+    await stubOf(env, order).add();
+    const [stub, canceled] = [stubOf(env, order, { timeoutMs }), Promise.withResolvers<void>()];
+    const calls = [openCalls[order.method]!(stub, canceled.resolve).catch(String), stub.add()];
+    await canceled.promise;
+    return await Promise.all(calls);
+  },
+  async upload(env, order) {
+    await stubOf(env, order).add();
+    const init = { method: "POST", body: slowStream(80) };
+    return (await (await stubOf(env, order, { timeoutMs }).fetch("http://tally/", init)).text()).length;
+  },
+};
+
+// oxlint-disable-next-line import/no-default-export
+export default {
+  async fetch(request: Request, env: Loose): Promise<Response> {
+    const [, binding = "", name] = new URL(request.url).pathname.split("/");
+    if (name !== undefined) return await newHttpBatchRpcResponse(request, stubOf(env, { binding, name }));
+    const order = await request.json<Order>();
+    return Response.json((await ways[order.way]!(env, order).catch(String)) ?? null);
+  },
+};
