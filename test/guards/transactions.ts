@@ -5,7 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
-const order = "client/transactions/call-order";
+const [order, waits] = ["client/transactions/call-order", "client/transactions/waits"];
 const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "kv/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -21,6 +21,8 @@ export const guards: Readonly<Record<string, Guard>> = {
   "late write": ["transaction", "settlingTicks = 64", "settlingTicks = 0", whole, "forgotten"],
   "hidden NaN": ["transaction", '"field" in error.facts', "false", whole, "JSON lacks"],
   "order of calls": ["call-order", "this.#queues.has(id) &&", "false &&", order, "one by one"],
+  "read behind the program": ["call-order", "of this.#reads) run()", "of this.#reads) void run", waits, "commits all"],
+  "read behind a request": ["call-order", "this.#work.add(work);", "", waits, "only requests"],
   "shared reads": ["transaction", "ids.length === maxOperations", "ids.length === 1", whole, "begin together"],
   skip: ["update", "value === skip ||", "", whole, "can skip"],
   turns: ["turns", "lossesBeforeTurn = 2", "lossesBeforeTurn = 99", hot, "distant"],

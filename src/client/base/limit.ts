@@ -72,6 +72,24 @@ export async function pause<Value = undefined>(
   return value;
 }
 
+/** Returns the result of the work, unless the signal aborts first. Then `instead` decides, and the work continues unobserved. */
+export async function unlessAborted<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal | undefined,
+  instead: () => Result | Promise<Result>,
+): Promise<Result> {
+  const limit = new Limit(signal);
+  const aborted = new Promise((resolve) => {
+    limit.signal.addEventListener("abort", resolve);
+    if (limit.isOver) resolve(undefined);
+  });
+  try {
+    return await Promise.race([work, aborted.then(instead)]);
+  } finally {
+    limit.release();
+  }
+}
+
 /** The pause before the next attempt, which doubles with each retry. Jitter keeps clients from returning together. */
 export function backoffMs(retries: number, firstMs: number, maxMs: number, minMs = 0): number {
   return Math.max(Math.min(firstMs * 2 ** retries, maxMs), minMs) * (0.5 + Math.random() / 2);

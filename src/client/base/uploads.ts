@@ -20,7 +20,7 @@ export async function readUpload(upload: Upload): Promise<ArrayBuffer> {
   try {
     for (let bytes = 0; ;) {
       const { done, value } = await reader.read();
-      if (done) return await new Blob(chunks).arrayBuffer();
+      if (done) return concatenated(chunks, bytes);
       if (!isBytes(value)) throw new RaftError("invalid_body", "The chunks of a stream must be bytes.");
       checkValueBytes((bytes += lengthOf(value)));
       chunks.push(bytesOf(value) as Uint8Array<ArrayBuffer>);
@@ -30,6 +30,17 @@ export async function readUpload(upload: Upload): Promise<ArrayBuffer> {
     reader.cancel().catch(() => {});
     throw error;
   }
+}
+
+/** Synchronous, so that a transaction can tell the wait for a stream from its own work. */
+function concatenated(chunks: readonly Uint8Array[], length: number): ArrayBuffer {
+  const whole = new Uint8Array(length);
+  let at = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, at);
+    at += chunk.length;
+  }
+  return whole.buffer;
 }
 
 /** `getReader` alone accepts a stream that was read in part, whose rest would then be stored as the whole value. */

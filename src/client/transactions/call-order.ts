@@ -1,6 +1,7 @@
 /** Keeps a transaction's calls of each key in the order in which they were made, while some wait for bytes or a schema. */
 
 import type { KeyId } from "../base/key-id.ts";
+import { pause } from "../base/limit.ts";
 
 interface Queue {
   /** Settles when the last call has ended. */
@@ -9,12 +10,21 @@ interface Queue {
   readonly hasUpdate: boolean;
 }
 
+/** Turns of the event loop. A stream or promise whose data is at hand takes fewer, so reads keep their order behind it. */
+const maxIdleTurns = 8;
+
 export class CallOrder {
   readonly #queues = new Map<KeyId, Queue>();
   /** The number of update functions that have begun and not ended. */
   #functions = 0;
   /** The keys whose schema is checking a value. */
   readonly #checked = new Set<KeyId>();
+  /** The reads that wait for earlier calls. Each is the function that ends its wait. */
+  readonly #reads = new Set<() => void>();
+  /** The library's own work, which ends whatever the program does. */
+  readonly #work = new Set<Promise<unknown>>();
+  /** The turns since a call last made progress. Undefined while they are not counted. */
+  #idleTurns: number | undefined;
 
   /** The keys with calls that have not ended. */
   keys(): KeyId[] {
@@ -26,13 +36,62 @@ export class CallOrder {
     return this.#queues.has(id) && !this.mayBeNested(id) ? this.queue(id, async () => await step()) : step();
   }
 
+  /**
+   * Runs a read after the earlier calls of its key, unless they wait for the program. The async check of a schema may read
+   * its own key, for example in a list. So no read waits for a key during its check.
+   */
+  read<Result>(id: KeyId, read: () => Result): Result | Promise<Result> {
+    if (!this.#queues.has(id) || this.mayBeNested(id) || this.#checked.has(id)) return read();
+    return new Promise((resolve) => {
+      const run = (): void => {
+        if (this.#reads.delete(run)) resolve(read());
+      };
+      this.#reads.add(run);
+      void this.queue(id, () => Promise.resolve(run()));
+      if (this.#idleTurns === undefined) void this.#releaseReads();
+      else this.#noteProgress();
+    });
+  }
+
+  /** Marks a request, or the reading of a blob. Reads keep their order for as long as it takes. */
+  working<Result>(work: Promise<Result>): Promise<Result> {
+    const end = (): void => {
+      this.#work.delete(work);
+      this.#noteProgress();
+    };
+    this.#work.add(work);
+    work.then(end, end);
+    return work;
+  }
+
+  /**
+   * If no call makes progress although the library has no work, the calls wait for a promise or a stream of the program.
+   * That may in turn wait for any read, even for an earlier one, as with a loader that batches reads. So all of them go ahead.
+   */
+  async #releaseReads(): Promise<void> {
+    this.#idleTurns = 0;
+    while (this.#reads.size > 0 && (this.#idleTurns < maxIdleTurns || this.#work.size > 0)) {
+      this.#idleTurns += 1;
+      await (this.#work.size > 0 ? Promise.allSettled(this.#work) : pause(0, undefined));
+    }
+    this.#idleTurns = undefined;
+    for (const run of this.#reads) run();
+  }
+
+  #noteProgress(): void {
+    this.#idleTurns &&= 0;
+  }
+
   /** Runs a call after the earlier ones of its key. Later ones wait for it. */
   queue<Result>(id: KeyId, call: () => Promise<Result>, isUpdate = false): Promise<Result> {
     const earlier = this.#queues.get(id);
     const end = earlier?.end.then(call, call) ?? call();
     const queue = { end, hasUpdate: isUpdate || earlier?.hasUpdate === true };
     this.#queues.set(id, queue);
-    const leave = (): void => void (this.#queues.get(id) === queue && this.#queues.delete(id));
+    const leave = (): void => {
+      if (this.#queues.get(id) === queue) this.#queues.delete(id);
+      this.#noteProgress();
+    };
     // The promise of `finally` would settle later, and a deletion that is not awaited would then count as unfinished work.
     end.then(leave, leave);
     return end;
@@ -44,11 +103,6 @@ export class CallOrder {
    */
   mayBeNested(id: KeyId): boolean {
     return this.#functions > 0 && this.#queues.get(id)?.hasUpdate === true;
-  }
-
-  /** The async check of a schema may read its own key, for example in a list. So no read waits for a key during its check. */
-  isChecking(id: KeyId): boolean {
-    return this.#checked.has(id);
   }
 
   /** Runs the function of an update. */

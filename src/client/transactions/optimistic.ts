@@ -6,8 +6,9 @@ import { firstResultAmong } from "./candidates.ts";
 import { type Call, hasSucceeded, inCall } from "./commit.ts";
 import { endedError, hasCode, RaftError } from "../base/errors.ts";
 import type { KeyId } from "../base/key-id.ts";
+import { unlessAborted } from "../base/limit.ts";
 import { Receipt, type ReceiptOptions, receiptOptions } from "./receipt.ts";
-import { maxOperations, type Transaction, TransactionRun } from "./transaction.ts";
+import { maxOperations, settling, type Transaction, TransactionRun } from "./transaction.ts";
 import { conflictTimeout, Turns } from "./turns.ts";
 import type { Compare, Operation, Txn } from "../base/types.ts";
 
@@ -16,6 +17,7 @@ export interface TransactionOptions extends ReceiptOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * How long the call may take, with all its runs, or `Infinity`. Default 60,000, whatever the client's `timeoutMs`.
+   * The call then ends even if `work` has not returned. The default does that only to `work` that writes.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -27,6 +29,7 @@ interface Context {
   readonly call: Call;
   readonly turns: Turns;
   readonly receipt: Receipt | undefined;
+  readonly options: TransactionOptions;
 }
 
 /** A nested transaction may use the operations that the outer one leaves. */
@@ -44,7 +47,7 @@ export async function transaction<Result>(
   const options = checked(given, [...callOptions, ...receiptOptions], true);
   const receipt = Receipt.of(options);
   return (await inCall(options, (call) =>
-    untilCommitted({ api, call, receipt, turns: new Turns(api, call) }, work),
+    untilCommitted({ api, call, receipt, options, turns: new Turns(api, call) }, work),
   )) as Result;
 }
 
@@ -81,7 +84,7 @@ async function attempt(
   const repeated = () => receipt && firstResultAmong(receipt.candidates, run, api, call);
   let result: unknown;
   try {
-    result = await run.perform(work);
+    result = await unlessAborted(run.perform(work), call.signal, () => giveUp(run, context.options));
   } catch (error) {
     if (hasCode(error, "compacted")) return undefined;
     // A concurrent call with the same key may have committed since the lookup, and the work may have failed on its writes.
@@ -97,6 +100,15 @@ async function attempt(
   const record = receipt?.record(result);
   const isDone = (run.writes.size === 0 && record === undefined) || (await commit(context, run, record?.value));
   return isDone ? (record ?? { result }) : undefined;
+}
+
+/** Ends a run whose function has not returned by the end of the call. */
+async function giveUp(run: TransactionRun, { signal, timeoutMs }: TransactionOptions): Promise<never> {
+  // A long report that has done its reads can still succeed, so only the caller's own limits end it.
+  if (timeoutMs === undefined) await unlessAborted(run.writing, signal, () => {});
+  // If the function waits for a request, the error of that request is more precise.
+  await settling();
+  throw new RaftError("timeout", "The function of the transaction did not return in time. Nothing was written.");
 }
 
 /**

@@ -1,0 +1,144 @@
+/** Tests that a transaction ends, whatever its functions, schemas and streams wait for. */
+
+import * as fc from "fast-check";
+import { afterEach, expect, test, vi } from "vitest";
+import { z } from "zod";
+import { connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
+import { TestWorker } from "../../cluster/test-worker.ts";
+import { isLong } from "../../support/extent.ts";
+
+const worker = new TestWorker();
+const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
+const raft = connect("http://localhost:8787", { fetch });
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const never = () => new Promise<never>(() => {});
+
+afterEach(() => void vi.useRealTimers());
+
+/** Reads the keys of one turn together, and each key once, as DataLoader does. */
+function loaderOf(read: (name: string) => Promise<unknown>): (name: string) => Promise<unknown> {
+  const loaded = new Map<string, Promise<unknown>>();
+  let names: string[] = [];
+  let batch: Promise<unknown> | undefined;
+  return (name) => {
+    if (!loaded.has(name)) {
+      names.push(name);
+      batch ??= nextTurn().then(() => {
+        const taken = names;
+        [names, batch] = [[], undefined];
+        return Promise.all(taken.map(read));
+      });
+      loaded.set(name, batch);
+    }
+    return loaded.get(name) ?? never();
+  };
+}
+
+const names = fc.constantFrom("a", "b");
+const call = fc.record({
+  /** What makes the read. `caller` is the function of the transaction. */
+  kind: fc.constantFrom("caller", "function", "thenable", "stream", "schema", "increment"),
+  name: names,
+  read: fc.record({ by: fc.constantFrom("get", "list", "loader", "earlier read"), name: names }),
+  ticks: fc.oneof(fc.constant(0), fc.nat(12)),
+});
+type Call = typeof call extends fc.Arbitrary<infer Value> ? Value : never;
+
+/** Returns a function that makes a call. Each write leaves a number above 1. */
+function callsIn(tx: Transaction, prefix: string): (one: Call) => Promise<unknown> {
+  const typed = raft.collection(prefix, z.number()).in(tx);
+  const load = loaderOf((name) => typed.get(name));
+  let earlier: Promise<unknown> | undefined;
+  return ({ kind, name, read: { by, name: other } }) => {
+    const read = (): Promise<unknown> => {
+      if (by === "earlier read" && earlier !== undefined) return earlier;
+      return (earlier = by === "list" ? typed.list() : by === "loader" ? load(other) : typed.get(other));
+    };
+    const two = () => read().then(() => 2);
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      controller.enqueue(new TextEncoder().encode(String(await two())));
+      controller.close();
+    };
+    // oxlint-disable-next-line unicorn/no-thenable -- A lazy query begins when it is awaited.
+    const lazy = { then: (resolve: (value: number) => void) => void two().then(resolve) };
+    const checked = z.number().refine(async () => (await tx.list({ prefix })).length > 0);
+    return {
+      caller: read,
+      function: () => typed.update(name, two),
+      thenable: () => typed.update(name, () => lazy as never),
+      stream: () => tx.put(prefix + name, new ReadableStream({ pull }, { highWaterMark: 0 })),
+      schema: () => raft.collection(prefix, checked.refine(two)).in(tx).put(name, 2),
+      increment: () => tx.increment(prefix + name),
+    }[kind]();
+  };
+}
+
+test("a transaction commits all its writes, although its functions, schemas and streams read it", async () => {
+  let runs = 0;
+  const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
+    const prefix = `${(runs += 1)}/`;
+    await Promise.all([raft.put(`${prefix}a`, "1"), raft.put(`${prefix}b`, "1")]);
+    await raft.transaction(async (tx) => {
+      const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];
+      for (const one of calls) {
+        made.push(make(one));
+        for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
+      }
+      await Promise.all(made);
+    });
+    const { entries } = await raft.list({ prefix });
+    const written = new Set(calls.filter(({ kind }) => kind !== "caller").map(({ name }) => prefix + name));
+    expect(new Set(entries.filter((entry) => entry.json<number>() > 1).map(({ key }) => key))).toEqual(written);
+  });
+  await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 50 });
+});
+
+test("a read waits for an earlier update whose function awaits only requests of the transaction", async () => {
+  const slowly: Fetch = (input, init) =>
+    new Promise((resolve) => setTimeout(resolve, 50)).then(() => fetch(input, init));
+  const distant = connect("http://localhost:8787", { fetch: slowly });
+  const sums = distant.collection("sums/", z.number());
+  await Promise.all([sums.put("a", 1), sums.put("b", 5)]);
+  const [, read] = await distant.transaction((tx) =>
+    Promise.all([
+      sums.in(tx).update("a", async (a = 0) => a + ((await sums.in(tx).get("b")) ?? 0)),
+      sums.in(tx).get("a"),
+    ]),
+  );
+  expect(read).toBe(6);
+});
+
+const counts = raft.collection("stuck/", z.number());
+const stuck: Record<string, (tx: Transaction) => Promise<unknown>> = {
+  "a promise": never,
+  "a stream": (tx) => tx.put("stuck/a", new ReadableStream()),
+  "an update within an update of its key": (tx) => counts.in(tx).update("a", () => counts.in(tx).update("a", () => 1)),
+};
+
+test.each(Object.entries(stuck))("timeoutMs and the signal end a run that waits for %s", async (_, work) => {
+  await expect(raft.transaction(work, { timeoutMs: 50 })).rejects.toMatchObject({ code: "timeout", ambiguous: false });
+  const end = new AbortController();
+  const aborted = raft.transaction(work, { signal: end.signal });
+  void nextTurn().then(() => end.abort());
+  await expect(aborted).rejects.toMatchObject({ code: "aborted", ambiguous: false });
+});
+
+test("a run that continues after its timeout commits nothing", async () => {
+  const [resumed, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const late = (tx: Transaction) => resumed.promise.then(() => tx.put("late", "")).finally(ended.resolve);
+  await expect(raft.transaction(late, { timeoutMs: 20 })).rejects.toThrow("did not return in time");
+  resumed.resolve();
+  await ended.promise;
+  expect(await raft.get("late")).toBeNull();
+});
+
+test("the default timeout ends a run once it writes, and lets a slow one without writes return", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const slowly = () => new Promise((resolve) => setTimeout(resolve, 90_000));
+  const outcomes = Promise.allSettled([
+    raft.transaction(() => slowly().then(() => "report")),
+    raft.transaction((tx) => slowly().then(() => tx.put("stuck/a", new ReadableStream()))),
+  ]);
+  await vi.advanceTimersByTimeAsync(90_000);
+  expect(await outcomes).toMatchObject([{ value: "report" }, { reason: { code: "timeout" } }]);
+});
