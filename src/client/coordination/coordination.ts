@@ -5,6 +5,7 @@ import { callOptions, checkArguments, checked, invalid } from "../base/arguments
 import { bytesOf, percent, textOf } from "../base/bytes.ts";
 import { hasCode, RaftError } from "../base/errors.ts";
 import { parseEvents } from "../transport/events.ts";
+import { outlive } from "../base/outlive.ts";
 import { type CallOptions, jsonWith, lineError, type Query, unexpected } from "../transport/http.ts";
 import { entryOf, type JsonObject, valueOf } from "../base/json.ts";
 import { companionOf, idOf } from "../base/key-id.ts";
@@ -79,6 +80,13 @@ export async function revokeOnce(
   return (await done)["held"] !== false;
 }
 
+/** A revocation in the background keeps a program from exiting for at most this long. */
+const maxRevokeMs = 2000;
+
+export function revokeInBackground(api: Api, lease: string): Promise<boolean> {
+  return revokeOnce(api, lease, api.nextKey(), { timeoutMs: maxRevokeMs });
+}
+
 function leasePath(lease: string): string {
   return `/leases/${encodeURIComponent(lease)}`;
 }
@@ -86,6 +94,10 @@ function leasePath(lease: string): string {
 export async function hold(api: Api, kind: QueueKind, name: string, given: HoldOptions & CallOptions): Promise<Held> {
   const known = ["ttlMs", "lease", "waitMs", "value", ...callOptions];
   const { ttlMs, lease, waitMs = 0, value = "", ...options } = checked(given, known);
+  const giveUp = async (attempt: Promise<string | undefined>): Promise<void> => {
+    const text = await attempt;
+    if (text !== undefined) await revokeInBackground(api, holderOf(jsonWith<WaiterJson>(text)).lease);
+  };
   const wanted = {
     method: "POST",
     path: `${pathOf(kind, name)}${words[kind].hold}`,
@@ -97,6 +109,11 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
     waitMs: Number(waitMs),
     // A second request with the same lease finds the same place.
     repeatable: lease !== undefined,
+    // Only the response names a lease that the server grants. A wait ends by closing its connection instead.
+    onAbandoned:
+      lease !== undefined || waitMs > 0
+        ? undefined
+        : (attempt: Promise<string | undefined>) => void outlive(giveUp(attempt)),
   } as const;
   try {
     return await api.call(wanted, options, (text) => {

@@ -2,7 +2,15 @@
 
 import type { Api, Released } from "../transport/api.ts";
 import { checkArguments, checked } from "../base/arguments.ts";
-import { grantLease, holder, keepAlive, type QueueKind, renewWaiter, revokeOnce } from "./coordination.ts";
+import {
+  grantLease,
+  holder,
+  keepAlive,
+  type QueueKind,
+  renewWaiter,
+  revokeInBackground,
+  revokeOnce,
+} from "./coordination.ts";
 import { hasCode, isAccessLost, RaftError } from "../base/errors.ts";
 import type { CallOptions } from "../transport/http.ts";
 import { Limit, pause } from "../base/limit.ts";
@@ -44,8 +52,6 @@ export const defaultTtlMs = 60_000;
 const safeShare = 0.85;
 const renewedShare = 1 / 3;
 const ticks = 30;
-/** A revocation in the background keeps a program from exiting for at most this long. */
-export const maxRevokeMs = 2000;
 /** The result of the work waits no longer than this for the check that its place still exists. */
 const confirmMs = 2000;
 /** Work that is shorter than this does not pay for a watch. */
@@ -179,8 +185,8 @@ export class Keeper {
     const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
     api.onRelease.delete(this.#noteRelease);
     if (this.revocation === "none") return this.#check();
+    if (this.revocation === "background") return void outlive(revokeInBackground(api, lease));
     const key = api.nextKey();
-    if (this.revocation === "background") return void outlive(revokeOnce(api, lease, key, { timeoutMs: maxRevokeMs }));
     const isRevoked = waiter !== undefined && this.#lost === undefined && (await this.#checkAndRevoke(waiter, key));
     if (!isRevoked) {
       const options = this.#lost === undefined ? {} : { timeoutMs: confirmMs };

@@ -3,11 +3,11 @@
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checkCounts, checked } from "../base/arguments.ts";
 import { bytesOf, percent, snapshot, toHex } from "../base/bytes.ts";
-import { checkName, eventIn, type QueueKind, revokeOnce, words } from "./coordination.ts";
+import { checkName, eventIn, type QueueKind, revokeInBackground, words } from "./coordination.ts";
 import { takeInSteps } from "./compat/earlier-places.ts";
 import { endedError, isTransient, RaftError } from "../base/errors.ts";
-import { type CallOptions, jsonWith } from "../transport/http.ts";
-import { Clock, defaultTtlMs, Keeper, keeping, type KeepOptions, type KeptPlace, maxRevokeMs } from "./kept-lease.ts";
+import { type ApiRequest, type CallOptions, jsonWith } from "../transport/http.ts";
+import { Clock, defaultTtlMs, Keeper, keeping, type KeepOptions, type KeptPlace } from "./kept-lease.ts";
 import { backoffMs, pause } from "../base/limit.ts";
 import { outlive, RequestHold } from "../base/outlive.ts";
 import type { Bytes } from "../base/types.ts";
@@ -138,12 +138,16 @@ class WaiterCalls {
 
   async grantAndTake(ttlMs: number, signal: AbortSignal | undefined): Promise<Standing> {
     const api = this.#api;
+    let underWay: Promise<unknown> | undefined;
+    const request = (left: CallOptions) => this.#take(left, ttlMs, (attempt) => void (underWay = attempt));
     try {
-      return await api.inOrder({ writes: true, request: (left) => this.#take(left, ttlMs) }, { signal });
+      return await api.inOrder({ writes: true, request }, { signal });
     } catch (error) {
       // The lease may exist even after a refusal, such as that of a key beyond a quota.
       if (!isUnknownRoute(error) || error.ambiguous) {
-        void outlive(revokeOnce(api, this.lease, api.nextKey(), { timeoutMs: maxRevokeMs }));
+        const revoke = () => revokeInBackground(api, this.lease);
+        // A revocation that overtook the grant would find no lease, and the place would be held for its whole TTL.
+        void outlive(underWay?.then(revoke) ?? revoke());
       }
       throw error;
     }
@@ -171,12 +175,13 @@ class WaiterCalls {
     }
   }
 
-  #take(options: CallOptions, ttlMs?: number): Promise<Standing> {
+  #take(options: CallOptions, ttlMs?: number, onAbandoned?: ApiRequest["onAbandoned"]): Promise<Standing> {
     const { value = "", endMs } = this.#wanted;
     const request = {
       ...this.#request("", { ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`, stay: Date.now() < endMs }),
       headers: ttlMs === undefined ? {} : { "idempotency-key": this.#api.nextKey() },
       body: bytesOf(value),
+      onAbandoned,
     };
     return this.#api.call(request, options, (text) => jsonWith<Standing>(text, "held", "place"));
   }

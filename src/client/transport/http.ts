@@ -12,7 +12,7 @@ import {
   withEarlier,
 } from "../base/errors.ts";
 import { isObject, type JsonObject, parseJson } from "../base/json.ts";
-import { backoffMs, Limit, pause, timeoutOf } from "../base/limit.ts";
+import { backoffMs, Limit, pause, timeoutOf, unlessAborted } from "../base/limit.ts";
 import { fetchWithSameMethod } from "./redirect.ts";
 
 /**
@@ -74,6 +74,11 @@ export interface ApiRequest {
   readonly isCacheable?: boolean;
   /** How long the server waits on purpose. */
   readonly waitMs?: number | undefined;
+  /**
+   * For a request that the caller undoes after an abort. Closing the connection would not call it back, so the signal then ends
+   * only the call. This function gets the attempt that is still under way, with its body if it succeeds.
+   */
+  readonly onAbandoned?: ((attempt: Promise<string | undefined>) => void) | undefined;
 }
 
 export interface ApiResponse {
@@ -176,13 +181,31 @@ interface Failed {
   readonly timeoutMs?: number;
 }
 
-async function send(
+type Outcome = Omit<ApiResponse, "isRepeated"> | Failed;
+
+function send(
   server: Server,
   wanted: ApiRequest,
   signal: AbortSignal | undefined,
   endMs: number,
   returnMs: number,
-): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
+): Promise<Outcome> {
+  const { onAbandoned } = wanted;
+  if (onAbandoned === undefined || signal?.aborted !== false) return exchange(server, wanted, signal, endMs, returnMs);
+  const attempt = exchange(server, wanted, undefined, endMs, returnMs);
+  return unlessAborted(attempt, signal, () => {
+    onAbandoned(attempt.then((outcome) => ("text" in outcome ? outcome.text : undefined)));
+    return { error: endedError(signal, true) };
+  });
+}
+
+async function exchange(
+  server: Server,
+  wanted: ApiRequest,
+  signal: AbortSignal | undefined,
+  endMs: number,
+  returnMs: number,
+): Promise<Outcome> {
   const { method, path, query, body, writes, waitMs = 0 } = wanted;
   const leftMs = endMs - Date.now();
   const attemptMs = wanted.repeatable
