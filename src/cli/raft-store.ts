@@ -171,7 +171,9 @@ export class RaftStore implements Store {
       for await (const message of watch) {
         if (message.type === "changes") yield* message.changes;
         if (message.type === "progress" && pastOnly === true) return;
-        if (message.type === "compacted") throw compacted(message.compactRevision);
+        if (message.type === "compacted") {
+          throw compacted(message.compactRevision, "The watch has fallen behind it, or the store has begun anew.");
+        }
       }
     } catch (error) {
       if (!signal.aborted) throw error;

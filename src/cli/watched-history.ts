@@ -26,7 +26,7 @@ export async function watchedHistory(store: Store, key: Uint8Array, from = 1): P
 }
 
 /** The error of a watch whose next changes are gone. */
-export function compacted(revision: number): RaftError {
+export function compacted(revision: number, cause = ""): RaftError {
   const facts = { compact_revision: revision };
-  return new RaftError("compacted", `The history starts at revision ${revision}.`, { facts });
+  return new RaftError("compacted", `The history starts at revision ${revision}. ${cause}`.trim(), { facts });
 }

@@ -126,20 +126,19 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     const { after } = this;
     const watch = new RaftWatch(this.api.server, { ...this.options, ...(after !== undefined && { after }) });
     try {
-      this.revision = (await watch.start()).revision;
+      // The plain watch refuses an id of another store. So if its node is behind the reader, that node only lags.
+      this.revision = Math.max((await watch.start()).revision, Math.floor(Number(after ?? 0)));
       yield { type: "created" };
       if (after === undefined) {
         [this.after, this.lastKey] = [String(this.revision), ""];
         yield { type: "reset" };
       }
-      // An id from the future is from another store.
-      if (Math.floor(Number(this.after)) <= this.revision) {
-        if (this.lastKey !== undefined) yield* this.entries(this.lastKey);
-        yield* this.changes(watch);
-      }
+      if (this.lastKey !== undefined) yield* this.entries(this.lastKey);
+      yield* this.changes(watch);
     } catch (error) {
-      // With stale reads, the node of the list may be behind that of the watch.
-      if (!hasCode(error, "compacted", "future_revision")) throw error;
+      // With stale reads, the node of the list may be behind that of the watch. The next attempt continues with the same entry.
+      if (hasCode(error, "future_revision")) return;
+      if (!hasCode(error, "compacted")) throw error;
     } finally {
       watch.close();
     }

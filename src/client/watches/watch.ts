@@ -3,7 +3,7 @@
 import { readQuery } from "../transport/api.ts";
 import { checked, readOptions } from "../base/arguments.ts";
 import { percent } from "../base/bytes.ts";
-import { errorOf, hasCode, RaftError } from "../base/errors.ts";
+import { errorOf, hasCode, isTransient, RaftError } from "../base/errors.ts";
 import type { ServerEvent } from "../transport/events.ts";
 import { type CallOptions, type Query, type Server, unexpected } from "../transport/http.ts";
 import { entryOf, type JsonObject, parseJson } from "../base/json.ts";
@@ -37,6 +37,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   private readonly messages: Feed;
   /** The position after the last message, as the id of its last change. Undefined before the first. */
   private id: string | undefined;
+  /** The latest revision that the store is known to have reached. */
+  private reached: number;
 
   /** @hidden */
   constructor(server: Server, given: WatchOptions & CallOptions, { usesSocket = true } = {}) {
@@ -46,6 +48,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     this.usesSocket = usesSocket;
     this.query = queryOf(options);
     this.id = after;
+    // A watch from a future revision has ids in the future.
+    this.reached = options.from === undefined ? Math.floor(Number(after)) || 0 : 0;
     this.end = new Limit(signal);
     this.messages = resume(() => this.open(), this.end, this.timeoutMs);
   }
@@ -105,14 +109,64 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
         ? eventFeed(openEvents(server, "/watch", { ...query, ...timeout }, id, end.signal))
         : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of feed) {
+      const failure = message.type === "created" ? await this.checkStore(message.revision) : undefined;
+      this.reached = Math.max(this.reached, revisionOf(message) || 0);
       if (message.type === "created") {
         this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
       }
       if (message.type === "changes") this.id = message.changes.at(-1)?.id ?? this.id;
       if (message.type === "progress") this.id = message.id;
       yield message;
+      // A stale watch starts without a quorum too. Its next connection repeats the check.
+      if (failure !== undefined) throw failure;
     }
   }
+
+  /**
+   * Revisions never decrease, so a store that is behind the reader has begun anew. The watch would wait in silence for its
+   * former revision, and throws `compacted` instead. Returns the failure if it can't tell that from a node that lags.
+   *
+   * @param created the revision with which a connection has begun
+   */
+  private async checkStore(created: number): Promise<RaftError | undefined> {
+    let revision = created;
+    try {
+      if (revision < this.reached && this.query["consistency"] === "stale") revision = await this.currentRevision();
+    } catch (error) {
+      if (error instanceof RaftError && isTransient(error)) return error;
+      throw error;
+    }
+    if (!(revision < this.reached)) return undefined;
+    const sentence = `The store is at revision ${revision}, but had reached ${this.reached}, so it has begun anew. Read the keys again.`;
+    throw new RaftError("compacted", sentence, { facts: { compact_revision: revision + 1 } });
+  }
+
+  /** Opens a linearizable watch of the same keys, which needs no further rights. */
+  private async currentRevision(): Promise<number> {
+    const { key, prefix, start, end } = this.query;
+    // The first connection must leave time for the start.
+    const limit = new Limit(this.end.signal, this.revision === 0 ? this.timeoutMs / 4 : undefined);
+    try {
+      for await (const [first] of openEvents(
+        this.server,
+        "/watch",
+        { key, prefix, start, end },
+        undefined,
+        limit.signal,
+      )) {
+        if (first !== undefined) return revisionOf(messageOf(first));
+      }
+      throw new RaftError("unreachable", "The connection ended.");
+    } finally {
+      limit.abort();
+    }
+  }
+}
+
+/** The latest revision that a message shows. NaN if it has none. */
+function revisionOf(message: Created | WatchMessage<ClientEntry>): number {
+  if (message.type === "changes") return Number(message.changes.at(-1)?.entry.modRevision);
+  return "revision" in message ? message.revision : Number.NaN;
 }
 
 /** Yields the messages of a watch, and closes it when the loop ends. */
