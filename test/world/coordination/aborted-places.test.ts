@@ -44,7 +44,12 @@ const takes: Record<string, Take> = {
   once: (raft, name, options, work) => raft.once(name, options, work),
   async "lock without a wait"(raft, name, { signal }, work) {
     const place = await raft.lock(name, { signal });
-    if (place.held) await work().finally(() => raft.revokeLease(place.lease));
+    if (!place.held) return;
+    try {
+      await work();
+    } finally {
+      await raft.revokeLease(place.lease);
+    }
   },
 };
 
