@@ -117,6 +117,8 @@ const keepingNames = {
 const rename = inCard((card, { name }) => ({ ...card, name }));
 const renameAll = inOpen((list) => list.map((card: Any) => ({ ...card, name: `${card.name.trim()}!` })));
 const moveGaining = moving((card) => ({ ...card, box: card.box ?? { size: 9 } }));
+/** A copy that loses a field, gains one, and changes a third. */
+const moveCompleting = moving(({ box: _, ...card }) => ({ ...counted(card), doneAt: 1 }));
 const replaceBySimilar = inCard((_, fresh) => ({ ...fresh, count: 1, color: "red", price: 1, box: { size: 1 } }));
 const everyChange = { ...withoutCopies, ...keepingNames, rename };
 
@@ -155,6 +157,10 @@ const literalOfSibling = ({ pinned, ...board }: Any) => {
 const orderOfCard: Change = (board, at) => ({
   ...board,
   orders: [...board.orders, ...board.open.splice(at, 1).map(({ id }: Any) => ({ id, cents: 100 }))],
+});
+const quoteOfCard: Change = (board, at) => ({
+  ...board,
+  orders: board.open.slice(at, at + 1).map(({ id, count }: Any) => ({ id, name: "quote", count, cents: 100 })),
 });
 const afterReading =
   (change: Change): Change =>
@@ -227,6 +233,14 @@ describe.each(schemas.map(([name, schema, settle]) => ({ name, schema, settle })
 
 test.each<[string, Law]>([
   ["moves of objects with ids", { changes: { ...everyChange, ...throughFields }, hasIds: true, promise: "equal" }],
+  [
+    "a moved copy with an id that loses, gains and changes fields",
+    { changes: { moveCompleting, afterReading: afterReading(moveCompleting) }, hasIds: true, promise: "equal" },
+  ],
+  [
+    "an object of another kind that has the id and the count of one that stays",
+    { changes: { quote: afterReading(quoteOfCard) }, hasIds: true, maxSteps: 1, promise: "equal" },
+  ],
   ["a copy of a field with an id", { changes: { copyField }, hasIds: true, maxSteps: 1, promise: "equal" }],
   ["a copy without an id into an empty field", { changes: copiesIntoEmptyField, maxSteps: 1, promise: "equal" }],
   [
@@ -248,11 +262,13 @@ test.each<[string, Law]>([
 ])("with nullable fields, an update equals the change of the stored JSON for %s", (_, law) =>
   expectLaw(
     { ...law, hasFields: true },
-    boardOf(z.array(zodCard)).extend({
+    boardOf(z.array(zodCard.extend({ doneAt: z.number().optional() }))).extend({
       pinned: zodCard.nullable(),
       live: zodCard.nullable(),
       draft: zodCard.nullish(),
-      orders: z.array(z.object({ id: z.number(), cents: z.number() })),
+      orders: z.array(
+        z.object({ id: z.number(), name: z.string().optional(), count: z.number().optional(), cents: z.number() }),
+      ),
     }),
   ),
 );
