@@ -33,11 +33,11 @@ function ownRecords(marks: RecordMarks, plan: RestorePlan) {
 }
 
 export async function recordBegun(plan: RestorePlan, begun: Restored): Promise<void> {
-  const [{ only, prefix }, { revision, timeMs }] = [plan.choices, plan.moment];
+  const [{ only, prefix, ifAbsent }, { revision, timeMs }] = [plan.choices, plan.moment];
   const origin = (begun.raisedTo ?? 0) > 0 ? "foreign" : only.join() === prefix.join() ? "past" : "renamed";
   const record = { prefix: digestOf(prefix), ...identityOf(plan, revision), timeMs: Math.ceil(timeMs) };
   await changeRecords(plan.store, (marks) => ({
-    ...recording(marks, { ...begun, prefix, origin }),
+    ...recording(marks, { ...begun, prefix, origin, ifAbsent }),
     ...(ownRecords(marks, plan).length === 0 && adding(marks, "unfinished", record)),
   }));
 }

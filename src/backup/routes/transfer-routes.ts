@@ -105,7 +105,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     mayRepeat: once !== null,
     signal: request.signal,
     system,
-    prepare: async () => await succession.begin(first),
+    prepare: async () => await succession.begin(first, ifAbsent),
     // Only an export can be verified.
     settled: async (entries, areRemembered) => {
       if (dryRun ? compares && missing === null : areRemembered || dump.format === "export") {

@@ -62,6 +62,26 @@ test.each([
   }),
 );
 
+test.each([`${restore} --yes`, "--group other restore --into shop --yes", "restore FILE --into shop"])(
+  "after %s with --keep-existing, a retry gets its first result although its key was written again",
+  (line) =>
+    atSite(async (site, folder) => {
+      const [raft, other] = [await newGroup(site, "shop"), await newGroup(site, "other")];
+      for (const store of [raft, other]) for (const key of ["n", "gone"]) await store.put(key, "1");
+      for (const words of ["shop backup", "other backup", `shop backup ${folder}/f.ndjson`]) {
+        await site.raftctl(`--group ${words}`);
+      }
+      const add = () => raft.increment("n", 1, { idempotencyKey: "first" });
+      const first = await add();
+      await raft.delete("gone");
+      await site.raftctl(`${line.replace("FILE", `${folder}/f.ndjson`)} --keep-existing`);
+      await raft.increment("n", 1);
+      expect([await add(), await raft.getText("gone")]).toEqual([first, "1"]);
+      await site.raftctl(line.replace("FILE", `${folder}/f.ndjson`).replace(/^--group shop.*/, "$& --revision 3"));
+      await expect(add()).rejects.toHaveProperty("code", "result_forgotten");
+    }),
+);
+
 test("the retry of a deletion between any two bounds fails if a rollback has brought one of its keys back", () =>
   atSite(async (site) => {
     const raft = await newGroup(site, "shop");
