@@ -1,4 +1,4 @@
-/** Deletes all Durable Objects between two tests in Cloudflare's Vitest plugin, where it is all of `durable-raft/testing`. */
+/** Deletes all Durable Objects between two tests in Cloudflare's Vitest plugin, where `durable-raft/testing` can't load anything else. */
 
 import { nodesToReset } from "../support/known-data.ts";
 

@@ -1,0 +1,16 @@
+/**
+ * `durable-raft/testing` under the export condition `workerd`.
+ *
+ * Cloudflare's Vitest plugin has that condition, and can't load the modules of a local cluster. But a project for Workers may set it
+ * for tests in Node too. So the cluster's modules are loaded only when a test starts one.
+ */
+
+import type * as testing from "./testing.ts";
+
+export { reset } from "./plugin-reset.ts";
+
+export const startCluster: typeof testing.startCluster = async (options) => {
+  // No bundler may follow this import.
+  const name = "./testing.js";
+  return await ((await import(/* @vite-ignore */ name)) as typeof testing).startCluster(options);
+};
