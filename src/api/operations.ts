@@ -1,5 +1,6 @@
 /** Reads the operations of a transaction from JSON. */
 
+import { logAccess } from "../cluster/base/log.ts";
 import { parseExactJson } from "../bytes/exact-json.ts";
 import { maxReadOperations } from "../kv/codec.ts";
 import { metadataOfJson } from "./headers.ts";
@@ -252,12 +253,25 @@ export class OperationReader {
       case "increment": {
         const given = fields(operationFields.increment);
         const [by, min, max] = [given.int64("by"), given.int64("min"), given.int64("max")];
+        if (given.isNull("by")) warnOfNullAmount();
         return incrementOf(readKey(given), { by, ttl: given.words("ttl"), min, max }, given.refuse);
       }
       case "txn":
         return this.txn(value, path, depth + 1);
     }
   }
+}
+
+let hasWarned = false;
+
+/** JSON writes NaN as null, so such an amount is mostly a failed computation. Released programs rely on the 1, and may send many. */
+function warnOfNullAmount(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  logAccess({
+    event: "field_warning",
+    reason: 'An increment with "by": null adds 1. JSON writes NaN as null, so check the amount.',
+  });
 }
 
 type IncrementOption = "by" | "ttl" | "min" | "max";

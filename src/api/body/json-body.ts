@@ -6,8 +6,8 @@ import { readText } from "./body-text.ts";
 import { maxJsonBytes, parseJsonText } from "./json-fields.ts";
 
 /** Parses the body. Refuses an empty one, which a failed command before `curl --data-binary @-` leaves. */
-export async function readJsonBody(request: Request): Promise<unknown> {
-  const text = await readJsonText(request, maxJsonBytes, ` ${largeValueAdvice}`);
+export async function readJsonBody(request: Request, advice = largeValueAdvice): Promise<unknown> {
+  const text = await readJsonText(request, maxJsonBytes, ` ${advice}`);
   if (text.trim() === "") throw new ApiError("invalid_body", "The body must be a JSON object, but it is empty.");
   return parseJsonText(text, "The body");
 }

@@ -7,6 +7,7 @@ import type { Found } from "../../cluster/base/answers.ts";
 import { storesResult } from "../../cluster/coordination/running-once.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
+import { largeValueAdvice } from "../../support/large-values.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { readJsonBody, readOptionalJsonBody } from "../body/json-body.ts";
 import { Fields } from "../body/json-fields.ts";
@@ -24,10 +25,13 @@ export const txnRoutes = [
   resource("/sessions/:id", { DELETE: closeSession }),
 ];
 
+/** The limit of the JSON is far above that of its command, so a transaction that only meets the former still fails. */
+const tooLongAdvice = `A transaction can have at most 1800000 bytes of keys and values. ${largeValueAdvice}`;
+
 /** Returns 200 even if the compares failed: see `succeeded`. */
 async function transact({ request, headers, store }: GroupRequest): Promise<Response> {
   const idempotencyKey = idempotencyOf(headers);
-  const body = await readJsonBody(request);
+  const body = await readJsonBody(request, tooLongAdvice);
   const build = (nowMs: number) => new OperationReader(nowMs).txn(body, "");
   if (isLimitedToOnce(request) && !storesResult(build(0))) throw closedStoreError();
   const { txn, revision, position } = await store.command("txn", build, { idempotencyKey });

@@ -6,6 +6,7 @@ import {
   checked,
   conditionOptions,
   invalid,
+  warn,
   warnOfMissingBound,
   warnOfMissingRevision,
   writeOptions,
@@ -162,7 +163,8 @@ export function withoutPath(error: unknown): never {
     })
     .replace(/^success\[\d+\]\.\w+\.(\w+)/, "`$1`")
     .replace(/^success\[0\]\./, "")
-    .replace(/^if\[0\]\.to/, "`ifRevision`");
+    .replace(/^if\[0\]\.to/, "`ifRevision`")
+    .replace(/^A batch .*/, "A transaction can have at most 1800000 bytes of keys and values. Split it.");
   throw new RaftError(error.code, sentence, error);
 }
 
@@ -258,6 +260,9 @@ function checkOperation(operation: unknown): void {
   if (isUpload((operation as { readonly put?: { readonly value: unknown } }).put?.value)) {
     const advice = "Pass `await new Response(value).arrayBuffer()`, or use `put` or `transaction`.";
     throw new RaftError("invalid_body", `The value of an operation can't be a Blob or a stream. ${advice}`);
+  }
+  if ((operation as { readonly increment?: { readonly by: unknown } }).increment?.by === null) {
+    warn("An increment by null adds 1. JSON writes NaN as null, so check the amount.");
   }
   const { start, end } = { start: "", end: "", ...fieldsOf((operation as { readonly delete: object }).delete) };
   if ([start, end].includes(undefined as never)) warnOfMissingBound({ start, end });

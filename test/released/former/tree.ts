@@ -10,7 +10,14 @@ import { followMoves, readSource } from "./moved-imports.ts";
 export function writeFormerTree(commit: string, folder: string): void {
   unpack(commit, folder, ".", ":!src");
   // The fake bucket stands for R2. An earlier one has only those of R2's calls that its own release made.
-  for (const path of ["src", "dist", "package.json", "test/backup/fake-bucket.ts"]) {
+  const ofToday = [
+    "src",
+    "dist",
+    "package.json",
+    "test/backup/fake-bucket.ts",
+    "test/e2e/client/former-programs.test.ts",
+  ];
+  for (const path of ofToday) {
     cpSync(join(projectPath, path), join(folder, path), { recursive: true });
   }
   symlinkSync(join(projectPath, "node_modules"), join(folder, "node_modules"));
