@@ -118,7 +118,10 @@ const rename = inCard((card, { name }) => ({ ...card, name }));
 const renameAll = inOpen((list) => list.map((card: Any) => ({ ...card, name: `${card.name.trim()}!` })));
 const moveGaining = moving((card) => ({ ...card, box: card.box ?? { size: 9 } }));
 /** A copy that loses a field, gains one, and changes a third. */
-const moveCompleting = moving(({ box: _, ...card }) => ({ ...counted(card), doneAt: 1 }));
+const moveCompleting = moving((card) => {
+  const { box: _, ...rest } = counted(card);
+  return { ...rest, doneAt: 1 };
+});
 const replaceBySimilar = inCard((_, fresh) => ({ ...fresh, count: 1, color: "red", price: 1, box: { size: 1 } }));
 const everyChange = { ...withoutCopies, ...keepingNames, rename };
 

@@ -48,7 +48,11 @@ function loaderOf<Value>(read: (key: string) => Promise<Value>): (key: string) =
   let batch: { keys: string[]; values: Promise<Value[]> } | undefined;
   const load = async (key: string): Promise<Value> => {
     const keys = batch?.keys ?? [];
-    batch ??= { keys, values: sleep(0).then(() => ((batch = undefined), Promise.all(keys.map(read)))) };
+    const readAll = (): Promise<Value[]> => {
+      batch = undefined;
+      return Promise.all(keys.map(read));
+    };
+    batch ??= { keys, values: sleep(0).then(readAll) };
     const at = keys.push(key) - 1;
     return (await batch.values)[at]!;
   };
@@ -86,7 +90,10 @@ test("a task with an id keeps its hidden owner when it is completed", async () =
   const stored = { open: [{ id: 1, title: "Pay", status: "open", due: "03-01", owner: "ada" }], done: [] };
   const { json } = await updated("tasks", stored, z.object({ open: tasks, done: tasks }), ({ open }) => ({
     open: [],
-    done: open.map(({ due: _, ...task }) => ({ ...task, status: "done", doneAt: "03-02" })),
+    done: open.map((one) => {
+      const { due: _, ...task } = one;
+      return { ...task, status: "done", doneAt: "03-02" };
+    }),
   }));
   expect(json).toEqual({ open: [], done: [{ id: 1, title: "Pay", status: "done", doneAt: "03-02", owner: "ada" }] });
 });
