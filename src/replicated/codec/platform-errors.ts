@@ -2,21 +2,21 @@
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
 import { copiesErrorFields } from "../../support/observed.ts";
-import { isEnumerable, partsOf, replaceParts, shallowCopy } from "../base/containers.ts";
+import { isEnumerable, replaceParts, shallowCopy } from "../base/containers.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { aborts } from "./claim.ts";
 import { maxResultBytes } from "./outcome.ts";
-import { type Attachments, encodeUpTo, errors } from "./values.ts";
+import { type Attachments, encodeUpTo, errors, maxDepth } from "./values.ts";
 
 /** The platform carries the first three beside the text of any error. The last is the library's. */
 const marks = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
 
-/** For arguments and results. It returns the value itself unless the platform would drop a part of an error within it. */
+/** For arguments and results. It opens only containers, so it reads no field of a target. */
 export function asPassed<Value>(value: Value): Value {
-  if (copiesErrorFields || !hasError(value)) return value;
+  if (copiesErrorFields) return value;
   const open = (container: object): object =>
     container instanceof Error ? cloneOf(container) : shallowCopy(container);
-  return replaceParts(value, { replace: (part) => part, open }) as Value;
+  return replaceParts(value, { replace: (part) => part, open, isClosed: (_, depth) => depth > maxDepth }) as Value;
 }
 
 /**
@@ -35,11 +35,6 @@ export function asThrown(error: unknown, attachments?: Attachments): unknown {
   } catch {
     return fromText(error);
   }
-}
-
-function hasError(value: unknown): boolean {
-  for (const part of partsOf(value)) if (part instanceof Error) return true;
-  return false;
 }
 
 /** The cause stays out of the clone, because it can hold what only a call can carry, such as a function. */

@@ -1,11 +1,9 @@
 /** Holds back what a class sends within a call that has already left: the chunks of an upload, and the results of callbacks. */
 
-import * as runtime from "cloudflare:workers";
-import { OpenTarget } from "../base/runtime.ts";
 import { type Gates, presentInstance, unlessDropped, whenReleased } from "./gates.ts";
 import { keepContext } from "./late-code.ts";
 
-type Callback = (...args: unknown[]) => unknown;
+type Entry = (work: () => unknown) => Promise<unknown>;
 
 /** The sides of transform streams whose length is unknown. */
 export const transformed = new WeakSet<object>();
@@ -55,41 +53,27 @@ function isOfBytes(stream: ReadableStream): boolean {
   }
 }
 
-interface CallbackHooks {
-  readonly calledBack: () => void;
-  /** They gate what is within its arguments and its result. */
-  readonly incoming: (args: unknown) => unknown;
-  readonly outgoing: (result: unknown) => unknown;
-}
-
-/** Runs a function, or each member of an `RpcTarget`, in a turn. Its result or error waits for the commit. Other values stay. */
-export function gatedCallback(gates: Gates, value: object, hooks: CallbackHooks): object {
-  const { RpcTarget } = runtime as Partial<typeof runtime>;
-  if (typeof value !== "function" && !(RpcTarget !== undefined && value instanceof RpcTarget)) return value;
+/** Returns a function that runs code of the present instance in a turn. Its result or error waits for the commit. */
+export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   const [instance, inContext] = [presentInstance(), keepContext()];
-  const inTurn = async (work: () => unknown): Promise<unknown> => {
-    hooks.calledBack();
+  const inTurn: Entry = async (work) => {
+    calledBack();
     await gates.turn();
     try {
-      return hooks.outgoing(await work());
+      return await work();
     } finally {
       await whenReleased(gates, () => undefined);
     }
   };
-  const run = (work: () => unknown): Promise<unknown> => unlessDropped(instance, () => inContext(() => inTurn(work)));
-  const gated =
-    (callback: unknown): Callback =>
-    (...args) =>
-      run(() => Reflect.apply(callback as Callback, value, hooks.incoming(args) as unknown[]));
-  if (typeof value === "function") return gated(value);
-  return new Proxy(value, {
-    get: (_, name) => {
-      const isOpen = value instanceof OpenTarget && name !== "then" && name !== "dup";
-      // As for the target itself, its fields are private.
-      if (!(isOpen || name in value) || Object.hasOwn(value, name)) return undefined;
-      const member: unknown = inContext(() => Reflect.get(value, name) as unknown);
-      if (typeof member === "function") return gated(member);
-      return typeof name === "symbol" ? member : run(() => member);
-    },
+  return (work) => unlessDropped(instance, () => inContext(() => inTurn(work)));
+}
+
+/** The end and the errors wait for the commit. A chunk does not, because RPC confirms a write to the writer before it arrives. */
+export function gatedSink(stream: WritableStream, enter: Entry): WritableStream {
+  const [inContext, writer] = [keepContext(), stream.getWriter()];
+  return new WritableStream({
+    write: (chunk) => inContext(() => writer.write(chunk)).catch(() => enter(() => writer.closed) as Promise<void>),
+    close: () => enter(() => writer.close()) as Promise<void>,
+    abort: (reason) => enter(() => writer.abort(reason)) as Promise<void>,
   });
 }

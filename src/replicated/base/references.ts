@@ -1,0 +1,39 @@
+/** Applies the platform's rules for the members of a reference, whichever way it leaves its class. */
+
+import { contentsOf } from "./containers.ts";
+import { isOfPlatform, OpenTarget } from "./runtime.ts";
+
+/** Among the names of a function's fields, it stands for all names. A Worker of 0.8.0 takes it for one more field. */
+export const anyField = "#any";
+
+/** Whether a receiver reaches its inherited members instead of its own fields. One that is a function is a stub, or a member of one. */
+export function isTarget(value: unknown): boolean {
+  return isOfPlatform(value, "RpcTarget", "RpcStub", "RpcPromise", "RpcProperty");
+}
+
+/** Follows a path of names, and runs its getters. A receiver reaches what a target inherits, and the fields of functions and plain objects. */
+export function memberAt(reference: object, path: readonly string[]): [member: unknown, owner: unknown] {
+  let [member, owner]: unknown[] = [reference];
+  for (const name of path) {
+    const part = Object(member) as object;
+    const hasFields = typeof part === "function" || contentsOf(part)?.kind === "plain";
+    const isReachable = isTarget(part) ? !Object.hasOwn(part, name) : hasFields && Object.hasOwn(part, name);
+    if (!isReachable || name in Object.prototype) throw missingMethod(name);
+    [member, owner] = [Reflect.get(part, name) as unknown, part];
+    if (member === undefined && !(name in part)) throw missingMethod(name);
+  }
+  return [member, owner];
+}
+
+export function missingMethod(name = ""): TypeError {
+  return new TypeError(`The RPC receiver does not implement the method "${name}".`);
+}
+
+/** Turns a new function into an `RpcTarget` that can be called, and that has a member of any name. */
+export function openFunction(call: object, own: PropertyDescriptorMap, memberOf: (name: string) => unknown): object {
+  for (const name of ["name", "length"]) Reflect.deleteProperty(call, name);
+  return new Proxy(Object.defineProperties(Object.setPrototypeOf(call, OpenTarget.prototype) as object, own), {
+    get: (_, name) =>
+      typeof name === "symbol" || name in call ? (Reflect.get(call, name) as unknown) : memberOf(name),
+  });
+}
