@@ -123,12 +123,17 @@ export class ClassPragmas {
    * platform's transaction. So once they were off, no `DROP TABLE` of the step runs their actions.
    */
   inDefinition<Result>(statement: Statement, work: () => Result): Result {
-    if (!this.hasSwitchedOff || !this.hasForeignKeys || tableAfter("drop", statement) === undefined) return work();
-    this.set("foreign_keys", false);
+    const [dropped, { hasForeignKeys }] = [this.hasSwitchedOff ? tableAfter("drop", statement) : undefined, this];
+    if (dropped === undefined) return work();
+    if (hasForeignKeys) this.set("foreign_keys", false);
     try {
       return work();
+    } catch (error) {
+      // SQLite compiles the actions on the table's children, which fails if another parent of theirs is gone.
+      advise(error, (missing) => missing !== dropped, "drop a table before those that it refers to");
+      throw error;
     } finally {
-      this.set("foreign_keys", true);
+      if (hasForeignKeys) this.set("foreign_keys", true);
     }
   }
 
@@ -181,15 +186,10 @@ export class ClassPragmas {
     );
   }
 
-  /**
-   * With foreign keys off, a plain object writes to a table whose parent is missing. Here they are only deferred, so SQLite refuses.
-   * The remedy goes before its message, which must end with the error code.
-   */
+  /** With foreign keys off, a plain object writes to a table whose parent is missing. Here they are only deferred, so SQLite refuses. */
   explainMissingParent(error: unknown, schema: WatchedSchema): void {
-    if (this.hasForeignKeys || !(error instanceof Error)) return;
-    const missing = /^no such table: main\.(.*): SQLITE_ERROR$/s.exec(error.message)?.[1];
-    if (missing === undefined || childrenOf(folded(missing), schema).length === 0) return;
-    error.message = `With durable-raft, create a table before those that refer to it: ${error.message}`;
+    if (this.hasForeignKeys) return;
+    advise(error, (missing) => childrenOf(missing, schema).length > 0, "create a table before those that refer to it");
   }
 
   /** Returns the triggers that skip all updates and deletions in these tables. */
@@ -254,6 +254,14 @@ export class ClassPragmas {
   private get defers(): boolean {
     return this.values.defer_foreign_keys || !this.hasForeignKeys;
   }
+}
+
+/** Adds a remedy to SQLite's error for a missing parent. It goes before the message, which must end with the error code. */
+function advise(error: unknown, isParent: (missing: string) => boolean, remedy: string): void {
+  if (!(error instanceof Error)) return;
+  const missing = /^no such table: main\.(.*): SQLITE_ERROR$/s.exec(error.message)?.[1];
+  if (missing !== undefined && isParent(folded(missing)))
+    error.message = `With durable-raft, ${remedy}: ${error.message}`;
 }
 
 /** @param triggers the text of each after its name */

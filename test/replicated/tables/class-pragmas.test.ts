@@ -91,3 +91,42 @@ test.for([false, true])(
     expect(new Set(refusals).size).toBe(2);
   },
 );
+
+const resetTables = ["a", "b", "c", "d"];
+
+/** Returns tables with rows, which refer to some of the earlier tables and to themselves. */
+function drawReferringTables(random: Random): string {
+  const action = (): string => random.pick(["CASCADE", "CASCADE", "SET NULL", "SET DEFAULT", "RESTRICT", "NO ACTION"]);
+  const key = (parent: string): string => (random.chance(0.6) ? `REFERENCES ${parent} ON DELETE ${action()}` : "");
+  const tables = resetTables.map((name, at) => {
+    const columns = resetTables.slice(0, at + 1).map((parent) => `to_${parent} INTEGER DEFAULT 1 ${key(parent)}`);
+    return `CREATE TABLE ${name} (id INTEGER PRIMARY KEY, ${columns.join(", ")}); INSERT INTO ${name} (id) VALUES (1), (2)`;
+  });
+  return tables.join("; ");
+}
+
+test("without foreign keys, all tables are dropped in any order, or the error names an order that works", () => {
+  const drops = (names: readonly string[]): string => names.map((name) => `DROP TABLE ${name}`).join("; ");
+  const kinds = Array.from({ length: 12 }, (_, seed) => {
+    const random = new Random(seed, "reset");
+    const schema = drawReferringTables(random);
+    const nodes = [1, 2].map(() => new ClassNode(Object.assign(new Tree(), { schema })));
+    for (const { object } of nodes) Object.assign(object, { isWrapped: true });
+    const reset = (names: readonly string[]) => nodes[0]!.apply(write("withoutKeys", drops(names)), {}, nodes.slice(1));
+    const result = reset(random.shuffle(resetTables));
+    if (result.kind === "threw") {
+      expect(String(result.error)).toContain("drop a table before those that it refers to");
+      expect(reset(resetTables.toReversed()).kind).toBe("returned");
+    }
+    for (const { sql } of nodes) expect(exactRows(sql)).toEqual(exactRows(new NodeSql()));
+    return result.kind;
+  });
+  expect(new Set(kinds)).toEqual(new Set(["returned", "threw"]));
+});
+
+test("the error for dropping a missing table advises no order", () => {
+  const node = new ClassNode(Object.assign(new Tree(), { schema: "CREATE TABLE a (id)" }));
+  Object.assign(node.object, { isWrapped: true });
+  const result = node.apply(write("withoutKeys", "DROP TABLE main.B"));
+  expect(result).toMatchObject({ error: { message: expect.stringMatching(/^no such table/) as unknown } });
+});
