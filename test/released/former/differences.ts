@@ -189,6 +189,10 @@ const changedIn080: readonly Difference[] = [
 
 const changedIn090: readonly Difference[] = [
   {
+    failure: /^test\/\S+\/(?:later-turns|object-backups)\S+ > .*There is no method #(?:import|residence)/,
+    unpromised: "that a stub runs the library's internal commands, with which these tests set up a move",
+  },
+  {
     failure: /partition-backups\S+ > after an interrupted restore .* a backup warns, .*--time 20/,
     corrects: {
       input: "a backup or a restore while a restore into the group is unfinished",
