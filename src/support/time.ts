@@ -25,6 +25,17 @@ export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: numbe
   }
 }
 
+/** The same, but it then throws the error that `giveUp` returns. */
+export async function awaitOrThrow<Result>(
+  work: Promise<Result>,
+  durationMs: number,
+  giveUp: () => Error,
+): Promise<Result> {
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(() => reject(giveUp()), durationMs);
+  return await Promise.race([late, work]).finally(() => clearTimeout(timer));
+}
+
 /**
  * Like `AbortSignal.timeout`, whose timer can't be canceled. An object is billed while it has a timer (Durable Objects docs,
  * lifecycle, 2026-12). The timeout ends with `work`, which therefore has to read the body of a response.

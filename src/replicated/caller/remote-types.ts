@@ -21,9 +21,9 @@ type Remote<Value> = Value extends Rpc.Stubable
   : [ReferencesIn<Value>] extends [never]
     ? Value
     : Value extends ReadonlySet<infer Item>
-      ? ReadonlySet<Remote<Item>> & Value
+      ? Set<Remote<Item>>
       : Value extends ReadonlyMap<infer Key, infer Item>
-        ? ReadonlyMap<Key, Remote<Item>> & Value
+        ? Map<Key, Remote<Item>>
         : { [Name in keyof Value]: Remote<Value[Name]> };
 
 type Members<Value> = { readonly [Name in keyof Value & string]: Exact<Value[Name]> };

@@ -2,6 +2,7 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
+import { awaitOrThrow, Deadline } from "../../support/time.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
 import { type BodySource, completeStream, sourceOf } from "./body.ts";
 
@@ -105,20 +106,15 @@ export function splitResponse(response: unknown): {
 }
 
 /** Reads a body before its call is sent. A request can be the slow upload of a client, so its time begins anew with each chunk. */
-export async function readInTime(source: BodySource, of: "argument" | "request", ms: number): Promise<Uint8Array> {
-  const { promise: late, reject } = Promise.withResolvers<never>();
-  const giveUp = (): void => {
-    const message = `A stream in this call's ${of} was still open after a wait of ${ms} ms, so the call has not run. durable-raft reads it whole first. Send it in parts, or use a WebSocket.`;
-    reject(new ApiError("timeout", message));
+export function readInTime(source: BodySource, of: "argument" | "request", ms: number): Promise<Uint8Array> {
+  const deadline = new Deadline(ms);
+  const giveUp = (): Error => {
     source.cancel();
+    const message = `A stream in this call's ${of} was still open after a wait of ${ms} ms, so the call has not run. durable-raft reads it whole first. Send it in parts, or use a WebSocket.`;
+    return new ApiError("timeout", message);
   };
-  let timer = setTimeout(giveUp, ms);
-  const restart = (): void => {
-    clearTimeout(timer);
-    timer = setTimeout(giveUp, ms);
-  };
-  const reading = readBody(source, of, of === "request" ? restart : undefined);
-  return await Promise.race([late, reading]).finally(() => clearTimeout(timer));
+  const read = () => awaitOrThrow(source.read(), of === "request" ? ms : deadline.timeoutMs, giveUp);
+  return readBody({ ...source, read }, of);
 }
 
 export async function readBody(source: BodySource, of: string, progress?: () => void): Promise<Uint8Array> {

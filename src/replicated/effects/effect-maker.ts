@@ -14,7 +14,7 @@ import { write } from "../calls/object-calls.ts";
 import { groupOf } from "../calls/object-names.ts";
 import { encodeUpTo, encodeValue } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
-import { withTimeout } from "../../support/time.ts";
+import { awaitOrThrow, withTimeout } from "../../support/time.ts";
 import { finalResult } from "../calls/collect.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
@@ -189,12 +189,6 @@ function impossible(reason: string): Outcome {
 }
 
 /** A call that ends later counts as failed, and is repeated. */
-async function inTime<Result>(work: Promise<Result>): Promise<Result> {
-  const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+function inTime<Result>(work: Promise<Result>): Promise<Result> {
+  return awaitOrThrow(work, timeoutMs, () => new Error(`no answer within ${timeoutMs} ms`));
 }

@@ -12,13 +12,8 @@ const entryBytes = 256;
 /** The isolate knows at least so many of its latest calls, whatever their results, and at most twice as many. */
 const minCalls = 16_384;
 
-const recent = {
-  results: new Map<string, Uint8Array>(),
-  bytes: 0,
-  instances: 0,
-  calls: new Set<string>(),
-  olderCalls: new Set<string>(),
-};
+const recent = { results: new Map<string, Uint8Array>(), bytes: 0, instances: 0 };
+let [calls, olderCalls] = [new Set<string>(), new Set<string>()];
 
 export class RecentReads {
   /** A result of an earlier instance may come from a deposed leader, and so was never valid. */
@@ -26,14 +21,16 @@ export class RecentReads {
 
   find(call: string): Uint8Array | undefined {
     const key = this.prefix + call;
-    if (!recent.calls.has(key) && !recent.olderCalls.has(key)) return undefined;
-    return recent.results.get(key) ?? lostResult();
+    const result = recent.results.get(key);
+    if (result !== undefined || !(calls.has(key) || olderCalls.has(key))) return result;
+    const cause = new Error("It has stored nothing. Its response was lost, and the object has no copy of the result.");
+    return encodeResult({ kind: "threw", error: interrupted(cause) }, "");
   }
 
   add(call: string, result: Uint8Array): void {
     const key = this.prefix + call;
-    if (recent.calls.size >= minCalls) [recent.olderCalls, recent.calls] = [recent.calls, new Set()];
-    recent.calls.add(key);
+    if (calls.size >= minCalls) [olderCalls, calls] = [calls, new Set()];
+    calls.add(key);
     if (result.length > maxResultBytes) return;
     recent.results.set(key, result.slice());
     recent.bytes += entryBytes + result.length;
@@ -43,9 +40,4 @@ export class RecentReads {
       recent.bytes -= entryBytes + length;
     }
   }
-}
-
-function lostResult(): Uint8Array {
-  const cause = new Error("It has stored nothing. Its response was lost, and the object has no copy of the result.");
-  return encodeResult({ kind: "threw", error: interrupted(cause) }, "");
 }
