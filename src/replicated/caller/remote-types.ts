@@ -20,10 +20,10 @@ type Remote<Value> = Value extends Rpc.Stubable
   ? Exact<Value> & Members<Value> & Value & Rpc.Stub<Value>
   : [ReferencesIn<Value>] extends [never]
     ? Value
-    : Value extends ReadonlySet<infer Item>
-      ? Set<Remote<Item>>
-      : Value extends ReadonlyMap<infer Key, infer Item>
-        ? Map<Key, Remote<Item>>
+    : Value extends ReadonlyMap<infer Key, infer Item>
+      ? Map<Key, Remote<Item>>
+      : Value extends ReadonlySet<infer Item>
+        ? Set<Remote<Item>>
         : { [Name in keyof Value]: Remote<Value[Name]> };
 
 type Members<Value> = { readonly [Name in keyof Value & string]: Exact<Value[Name]> };
