@@ -69,6 +69,10 @@ export class PlainDesk extends DurableObject {
     await callback(new WritableStream());
   }
 
+  sink(): WritableStream {
+    return new WritableStream();
+  }
+
   async waitInTransaction(): Promise<void> {
     await this.ctx.storage.transaction(async (open) => {
       await open.put("a", 1);

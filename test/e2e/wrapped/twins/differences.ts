@@ -64,6 +64,13 @@ export const refusals: Readonly<Record<string, Refusal>> = {
     remedy: "takes the chunks",
     attempts: { "a sink for a callback": ({ get }) => get().offerSink(String) },
   },
+  "a `WritableStream` as argument or result of a method": {
+    remedy: "plain data",
+    attempts: {
+      "a sink as an argument": ({ get }) => get().echo(new WritableStream()),
+      "a sink as a result": ({ get }) => get().sink(),
+    },
+  },
   "a `Blob` or `Headers` as a stored value": {
     remedy: "text or bytes",
     attempts: {
@@ -91,6 +98,18 @@ export const refusals: Readonly<Record<string, Refusal>> = {
         get().use(
           "storage.sql.exec",
           "PRAGMA foreign_keys = OFF; CREATE TABLE books (author REFERENCES authors); INSERT INTO books VALUES (1)",
+        ),
+    },
+  },
+  "with foreign keys off, dropping two parents before their child": {
+    remedy: "drop a table before those that it refers to",
+    attempts: {
+      "a reset that begins with the parents": ({ get }) =>
+        get().use(
+          "storage.sql.exec",
+          `PRAGMA foreign_keys = OFF; CREATE TABLE teams (id PRIMARY KEY); CREATE TABLE users (id PRIMARY KEY);
+          CREATE TABLE seats (team REFERENCES teams ON DELETE CASCADE, user REFERENCES users ON DELETE CASCADE);
+          DROP TABLE teams; DROP TABLE users; DROP TABLE seats`,
         ),
     },
   },
@@ -146,6 +165,7 @@ export const harmless: Readonly<Record<string, readonly string[]>> = {
   'a returned `Response` with `encodeBody: "manual"`': [],
   "a stub that another object or Worker has received": [],
   "`stub.adder()(1)`, for a returned function": [],
+  "the order of calls between a stub and its returned targets": [],
   "a typed array over a part of a buffer": [],
   "a thrown value that is not an object": [],
   "the text of an error": [],
