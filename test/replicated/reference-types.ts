@@ -1,6 +1,6 @@
 /** Callers of methods that return functions and targets, which `npm run check` compiles and nothing runs. */
 
-import { DurableObject, RpcTarget } from "cloudflare:workers";
+import type { DurableObject, RpcTarget } from "cloudflare:workers";
 import { expectTypeOf, vi } from "vitest";
 import { type Replica, replicas, replicate } from "../../src/index.ts";
 

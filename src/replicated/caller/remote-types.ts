@@ -43,6 +43,7 @@ type Pipelined<Result> = { readonly [Name in keyof Result & string]: Exact<Resul
  * test's fake can still return the target itself.
  */
 interface WithStubs<Args extends unknown[], Result> {
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
   <Called extends Pending<Result>>(...args: Args): NoInfer<Called>;
   (...args: Args): Promise<Result>;
 }

@@ -260,8 +260,8 @@ export class ClassPragmas {
 function advise(error: unknown, isParent: (missing: string) => boolean, remedy: string): void {
   if (!(error instanceof Error)) return;
   const missing = /^no such table: main\.(.*): SQLITE_ERROR$/s.exec(error.message)?.[1];
-  if (missing !== undefined && isParent(folded(missing)))
-    error.message = `With durable-raft, ${remedy}: ${error.message}`;
+  if (missing === undefined || !isParent(folded(missing))) return;
+  error.message = `With durable-raft, ${remedy}: ${error.message}`;
 }
 
 /** @param triggers the text of each after its name */

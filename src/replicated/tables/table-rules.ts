@@ -54,7 +54,7 @@ export function requireCopies(
   } catch (error) {
     if (isStorageFailure(error)) throw error;
     const remedy = String(error).includes("no such table")
-      ? ". With durable-raft, create a table before those that refer to it."
+      ? ". With durable-raft, create a table before those that refer to it, and drop a table before those that it refers to."
       : "";
     throw new Error(`The tables can't be copied to other nodes: ${String(error)}${remedy}`, { cause: error });
   }

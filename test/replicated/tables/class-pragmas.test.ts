@@ -114,10 +114,9 @@ test("without foreign keys, all tables are dropped in any order, or the error na
     for (const { object } of nodes) Object.assign(object, { isWrapped: true });
     const reset = (names: readonly string[]) => nodes[0]!.apply(write("withoutKeys", drops(names)), {}, nodes.slice(1));
     const result = reset(random.shuffle(resetTables));
-    if (result.kind === "threw") {
-      expect(String(result.error)).toContain("drop a table before those that it refers to");
-      expect(reset(resetTables.toReversed()).kind).toBe("returned");
-    }
+    const isAdvised =
+      result.kind === "threw" && String(result.error).includes("drop a table before those that it refers");
+    expect(isAdvised ? reset(resetTables.toReversed()) : result).toMatchObject({ kind: "returned" });
     for (const { sql } of nodes) expect(exactRows(sql)).toEqual(exactRows(new NodeSql()));
     return result.kind;
   });
