@@ -3,7 +3,7 @@
 import { type Gates, presentInstance, unlessDropped, whenReleased } from "./gates.ts";
 import { keepContext } from "./late-code.ts";
 
-type Entry = (work: () => unknown) => Promise<unknown>;
+type Entry = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
 /** The sides of transform streams whose length is unknown. */
 export const transformed = new WeakSet<object>();
@@ -72,8 +72,9 @@ export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
 export function gatedSink(stream: WritableStream, enter: Entry): WritableStream {
   const [inContext, writer] = [keepContext(), stream.getWriter()];
   return new WritableStream({
-    write: (chunk) => inContext(() => writer.write(chunk)).catch(() => enter(() => writer.closed) as Promise<void>),
-    close: () => enter(() => writer.close()) as Promise<void>,
-    abort: (reason) => enter(() => writer.abort(reason)) as Promise<void>,
+    write: (chunk) =>
+      inContext(() => writer.write(chunk)).catch((error: unknown) => enter(() => Promise.reject(error as Error))),
+    close: () => enter(() => writer.close()),
+    abort: (reason) => enter(() => writer.abort(reason)),
   });
 }

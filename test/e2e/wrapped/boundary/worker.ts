@@ -74,7 +74,7 @@ class Session extends RpcTarget {
   }
 
   sink(): WritableStream {
-    return new WritableStream({ close: () => void this.add() });
+    return new WritableStream<Uint8Array>({ write: () => void this.add(), close: () => void this.add() });
   }
 }
 
@@ -118,7 +118,7 @@ const uses: Record<Use, (reference: Loose) => unknown> = {
   field: (reference) => reference.owner.add(),
   missing: (reference) => reference.absent(),
   missingGetter: (reference) => reference.absent,
-  sink: async (reference) => await (await reference.sink()).getWriter().close(),
+  sink: async (reference) => await new Response("tea").body!.pipeTo((await reference.sink()) as WritableStream),
 };
 
 async function use(within: unknown, { path, use: name }: Crossing): Promise<void> {
