@@ -9,8 +9,10 @@ import type * as testing from "./testing.ts";
 
 export { reset } from "./plugin-reset.ts";
 
-export const startCluster: typeof testing.startCluster = async (options) => {
+const loadAndStart: typeof testing.startCluster = async (options) => {
   // No bundler may follow this import.
   const name = "./testing.js";
   return await ((await import(/* @vite-ignore */ name)) as typeof testing).startCluster(options);
 };
+
+export { loadAndStart as startCluster };
