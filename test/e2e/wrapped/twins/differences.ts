@@ -48,7 +48,7 @@ export const refusals: Readonly<Record<string, Refusal>> = {
       "a getter of a returned target": async ({ get }) => await (await get().target()).count,
     },
   },
-  "a stub of the platform as argument or result": {
+  "a binding or plain stub as argument, a received stub as result": {
     remedy: "plain data",
     attempts: {
       "a borrowed function as a result": ({ get }) => get().echo(String),
@@ -165,6 +165,9 @@ export const harmless: Readonly<Record<string, readonly string[]>> = {
   'a returned `Response` with `encodeBody: "manual"`': [],
   "a stub that another object or Worker has received": [],
   "`stub.adder()(1)`, for a returned function": [],
+  "a pipelined call of `pipe`, `getReader` or `throw`": [],
+  "`stub.add` as a value, such as a callback": [],
+  "the target within `new RpcStub()`": [],
   "the order of calls between a stub and its returned targets": [],
   "a typed array over a part of a buffer": [],
   "a thrown value that is not an object": [],
