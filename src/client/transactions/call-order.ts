@@ -1,5 +1,6 @@
 /** Keeps a transaction's calls of each key in the order in which they were made, while some wait for bytes or a schema. */
 
+import { warn } from "../base/arguments.ts";
 import type { KeyId } from "../base/key-id.ts";
 import { pause } from "../base/limit.ts";
 
@@ -12,6 +13,8 @@ interface Queue {
 
 /** Turns of the event loop. A stream or promise whose data is at hand takes fewer, so reads keep their order behind it. */
 const maxIdleTurns = 8;
+const overtaken =
+  "A read in a transaction did not wait for an earlier write of its key, because that write was waiting for a stream or a promise. Await the write before you read its key.";
 
 export class CallOrder {
   readonly #queues = new Map<KeyId, Queue>();
@@ -75,6 +78,7 @@ export class CallOrder {
       await (this.#work.size > 0 ? Promise.allSettled(this.#work) : pause(0, undefined));
     }
     this.#idleTurns = undefined;
+    if (this.#reads.size > 0) warn(overtaken);
     for (const run of this.#reads) run();
   }
 

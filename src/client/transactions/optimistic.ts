@@ -17,7 +17,7 @@ export interface TransactionOptions extends ReceiptOptions {
   readonly signal?: AbortSignal | undefined;
   /**
    * How long the call may take, with all its runs, or `Infinity`. Default 60,000, whatever the client's `timeoutMs`.
-   * The call then ends even if `work` has not returned. The default does that only to `work` that writes.
+   * If `work` writes, the call then ends even if `work` has not returned.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -29,7 +29,6 @@ interface Context {
   readonly call: Call;
   readonly turns: Turns;
   readonly receipt: Receipt | undefined;
-  readonly options: TransactionOptions;
 }
 
 /** A nested transaction may use the operations that the outer one leaves. */
@@ -47,7 +46,7 @@ export async function transaction<Result>(
   const options = checked(given, [...callOptions, ...receiptOptions], true);
   const receipt = Receipt.of(options);
   return (await inCall(options, (call) =>
-    untilCommitted({ api, call, receipt, options, turns: new Turns(api, call) }, work),
+    untilCommitted({ api, call, receipt, turns: new Turns(api, call) }, work),
   )) as Result;
 }
 
@@ -84,7 +83,7 @@ async function attempt(
   const repeated = () => receipt && firstResultAmong(receipt.candidates, run, api, call);
   let result: unknown;
   try {
-    result = await unlessAborted(run.perform(work), call.signal, () => giveUp(run, context.options));
+    result = await unlessAborted(run.perform(work), call.signal, () => giveUp(run));
   } catch (error) {
     if (hasCode(error, "compacted")) return undefined;
     // A concurrent call with the same key may have committed since the lookup, and the work may have failed on its writes.
@@ -103,9 +102,9 @@ async function attempt(
 }
 
 /** Ends a run whose function has not returned by the end of the call. */
-async function giveUp(run: TransactionRun, { signal, timeoutMs }: TransactionOptions): Promise<never> {
-  // A long report that has done its reads can still succeed, so only the caller's own limits end it.
-  if (timeoutMs === undefined) await unlessAborted(run.writing, signal, () => {});
+async function giveUp(run: TransactionRun): Promise<never> {
+  // A long report that has done its reads can still succeed, so only a run that writes is ended.
+  await run.writing;
   // If the function waits for a request, the error of that request is more precise.
   await settling();
   throw new RaftError("timeout", "The function of the transaction did not return in time. Nothing was written.");

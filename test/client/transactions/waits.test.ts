@@ -73,6 +73,18 @@ function callsIn(tx: Transaction, prefix: string): (one: Call) => Promise<unknow
   };
 }
 
+// This test comes first, because each warning is logged once.
+test("a read that overtakes a slow write logs a warning, and one that keeps its order does not", async () => {
+  using warned = vi.spyOn(console, "warn").mockImplementation(() => {});
+  const read = await raft.transaction((tx) => Promise.all([tx.put("quick", new Blob(["new"])), tx.getText("quick")]));
+  expect([read[1], warned.mock.calls]).toEqual(["new", []]);
+  await raft.transaction(async (tx) => {
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    await Promise.all([tx.put("slow", readable), tx.get("slow").then(() => writable.close())]);
+  });
+  expect(warned.mock.calls).toEqual([[expect.stringContaining("Await the write before you read its key.")]]);
+});
+
 test("a transaction commits all its writes, although its functions, schemas and streams read it", async () => {
   let runs = 0;
   const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
@@ -110,7 +122,7 @@ test("a read waits for an earlier update whose function awaits only requests of 
 
 const counts = raft.collection("stuck/", z.number());
 const stuck: Record<string, (tx: Transaction) => Promise<unknown>> = {
-  "a promise": never,
+  "a promise after a write": (tx) => tx.put("stuck/a", "").then(never),
   "a stream": (tx) => tx.put("stuck/a", new ReadableStream()),
   "an update within an update of its key": (tx) => counts.in(tx).update("a", () => counts.in(tx).update("a", () => 1)),
 };
@@ -123,9 +135,23 @@ test.each(Object.entries(stuck))("timeoutMs and the signal end a run that waits 
   await expect(aborted).rejects.toMatchObject({ code: "aborted", ambiguous: false });
 });
 
+test.each(["timeoutMs", "signal"])("a run without writes returns its result or error after its %s", async (name) => {
+  const late = (finish: () => string) => {
+    const end = new AbortController();
+    const work = async (): Promise<string> => {
+      end.abort();
+      await new Promise((resolve) => setTimeout(resolve, 40));
+      return finish();
+    };
+    return raft.transaction(work, name === "signal" ? { signal: end.signal } : { timeoutMs: 20 });
+  };
+  expect(await late(() => "report")).toBe("report");
+  await expect(late(() => JSON.parse("{") as string)).rejects.toThrow(SyntaxError);
+});
+
 test("a run that continues after its timeout commits nothing", async () => {
   const [resumed, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const late = (tx: Transaction) => resumed.promise.then(() => tx.put("late", "")).finally(ended.resolve);
+  const late = (tx: Transaction) => Promise.all([tx.put("late", ""), resumed.promise]).finally(ended.resolve);
   await expect(raft.transaction(late, { timeoutMs: 20 })).rejects.toThrow("did not return in time");
   resumed.resolve();
   await ended.promise;
