@@ -9,7 +9,7 @@ import { waitUntil, workerEnv } from "../replicated/base/runtime.ts";
 import { adminOf, type ObjectAdmin } from "../replicated/caller/admin.ts";
 import { groupEnvironment } from "../replicated/calls/deployment.ts";
 import { advising, clientOf } from "../replicated/calls/object-calls.ts";
-import { getStream, putStream } from "../replicated/transfer/bucket.ts";
+import { getStream, putStream } from "../cluster/streams/export-bucket.ts";
 import type { ExportSource } from "../replicated/transfer/restore.ts";
 import { encodeEnvelope, maxKeptResultBytes, outcomes, tagBytes } from "./envelope.ts";
 import { exportGroup } from "./export.ts";

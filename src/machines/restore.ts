@@ -13,7 +13,7 @@ import { internalPath, type MemberSpecification, type NodeStatus } from "../prot
 import { parseJson } from "../protocol/json.ts";
 import { encodeImport, type ImportRequest, transferPath } from "../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
-import { createObject } from "../replicated/caller/admin.ts";
+import { createUnlisted } from "../cluster/system/groups/unlisted.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import type { ExportSource } from "../replicated/transfer/restore.ts";
 import { readExport } from "./export.ts";
@@ -44,7 +44,7 @@ export async function restoreGroup(target: Target, source: ExportSource, options
   }
   // The whole export is verified first, because a deleted group must be created to stage it.
   const { pages } = await readExport(source, () => undefined).catch(explaining(notRestored));
-  const wasDeleted = await createObject(target).catch(explaining(notRestored));
+  const wasDeleted = await createUnlisted(clientOf(target), target).catch(explaining(notRestored));
   const unchanged = explaining(
     wasDeleted ? `${notRestored} The deleted group exists again, without its state.` : notRestored,
   );

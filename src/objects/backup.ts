@@ -11,7 +11,7 @@ import { idOf, isUnique } from "../replicated/calls/ids.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { decodeResult } from "../replicated/codec/call-codec.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
-import { putStream } from "../replicated/transfer/bucket.ts";
+import { putStream } from "../cluster/streams/export-bucket.ts";
 import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";

@@ -6,11 +6,12 @@ import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
-import { createObject } from "../replicated/caller/admin.ts";
+import { createUnlisted } from "../cluster/system/groups/unlisted.ts";
+import { clientOf } from "../replicated/calls/object-calls.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
 import { withName } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
-import { getStream } from "../replicated/transfer/bucket.ts";
+import { getStream } from "../cluster/streams/export-bucket.ts";
 import { haveSamePages } from "../replicated/transfer/export-format.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
 import { offerName, readStanding } from "../replicated/transfer/registration.ts";
@@ -82,7 +83,8 @@ export async function restoreBackup(
     saved = await saveForUndo(found, target, object, backup);
   };
   const open = (): Promise<ReadableStream<Uint8Array>> => getStream(registry.bucket, registry.backupKey(group, backup));
-  const restore = (): Promise<void> => restoreObject(target, open, () => createObject(target), save);
+  const restore = (): Promise<void> =>
+    restoreObject(target, open, () => createUnlisted(clientOf(target), target), save);
   await (name === null ? restore() : withName(target, name, restore)).catch((error: unknown) => {
     if (error instanceof ApiError) throw error;
     throw new ApiError("invalid_body", `The restore failed: ${thrownText(error)}`, { ambiguous: true });

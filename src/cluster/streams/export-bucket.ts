@@ -1,7 +1,7 @@
 /** Keeps exports in R2, whose `put` takes no stream of unknown length. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { bucketAttempts, isLocked, retryBucket } from "../../cluster/base/bucket.ts";
+import { bucketAttempts, isLocked, retryBucket } from "../base/bucket.ts";
 
 /** All parts but the last must have one size of at least 5 MiB, and there can be 10,000 (R2 docs, 2026-12). */
 const partBytes = 5 * 1024 * 1024;

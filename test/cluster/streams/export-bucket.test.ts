@@ -1,7 +1,7 @@
 /** Tests uploads of streams to a bucket that keeps its calls. */
 
 import { expect, test, vi } from "vitest";
-import { putStream } from "../../../src/replicated/transfer/bucket.ts";
+import { putStream } from "../../../src/cluster/streams/export-bucket.ts";
 
 const mebibyte = 1024 * 1024;
 
