@@ -8,6 +8,7 @@ import { measureGroups } from "./bench/groups.ts";
 import { describeMachine, readVersions } from "./bench/machine.ts";
 import { measureMechanisms } from "./bench/mechanisms.ts";
 import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
+import { measureProcesses } from "./bench/processes.ts";
 import { measureReplicated } from "./bench/replicated.ts";
 import { ratioOf, type Run } from "./bench/result.ts";
 import { rivalVersions } from "./bench/rivals/rivals.ts";
@@ -28,6 +29,7 @@ else if (options.mode === "turns") await measureTurns(options.turns.keys, option
 else if (options.mode === "groups") await measureGroups(options.settings.scale);
 else if (options.mode === "replicated") await measureReplicated(options);
 else if (options.mode === "start") await measureStart(options.settings.rounds);
+else if (options.mode === "processes") await measureProcesses(options);
 else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
 else if (options.mode === "world") process.exitCode = (await measureWorld(options)) ? 0 : 1;
 else if (options.mode === "mechanisms") await measureMechanisms(options);
@@ -36,7 +38,7 @@ else process.exitCode = (await run(options, options.mode)) ? 0 : 1;
 /** Returns false if a section failed. */
 async function run(
   { settings, only, workload }: Options,
-  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "start" | "feeds" | "world" | "mechanisms">,
+  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms">,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);
   const names = all.map(({ name }) => name);

@@ -75,6 +75,12 @@ The CPU time of a new isolate up to its first response, beside 0.3.0. It needs L
   --start          measures the shipped Worker, the project of \`raftctl init\` and an application of \`raftctl add\`
   --rounds N       in so many rounds (5)
 
+What one group can take, with a workerd for the Worker, each node and a plain object. The CPU times need Linux:
+
+  --processes      measures single puts, batches and a stream, and each role's CPU time for a put
+  --only TEXT      only the loads with this text in their names
+  --seconds N      how long each load warms up, and is then measured (6)
+
 What each mechanism for speed buys:
 
   --mechanisms     compares the Worker with copies that each lack one of them
@@ -92,6 +98,7 @@ export type Mode =
   | "replicated"
   | "feeds"
   | "start"
+  | "processes"
   | "world"
   | "mechanisms";
 
@@ -124,6 +131,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       groups: { type: "boolean", default: false },
       replicated: { type: "boolean", default: false },
       start: { type: "boolean", default: false },
+      processes: { type: "boolean", default: false },
       feeds: { type: "boolean", default: false },
       mechanisms: { type: "boolean", default: false },
       world: { type: "boolean", default: false },
@@ -155,6 +163,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     groups,
     replicated,
     start,
+    processes,
     feeds,
     mechanisms,
     world,
@@ -176,6 +185,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     groups,
     replicated,
     start,
+    processes,
     feeds,
     mechanisms,
     world,

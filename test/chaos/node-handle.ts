@@ -39,6 +39,11 @@ export class NodeHandle {
     return this.settings.node;
   }
 
+  /** The id of its process group, while it runs. */
+  get group(): number | undefined {
+    return this.child?.pid;
+  }
+
   /** Starts the process and waits until it serves. */
   async start(): Promise<void> {
     if (this.state !== "down") return;

@@ -11,6 +11,8 @@ export interface NodeSettings {
   /** The file with the Worker's script. */
   readonly scriptPath: string;
   readonly variables: Readonly<Record<string, unknown>>;
+  /** The classes of its objects by binding, if the script has others than the nodes. */
+  readonly objects?: Readonly<Record<string, string>>;
 }
 
 export interface NodeServer {
@@ -20,14 +22,14 @@ export interface NodeServer {
 
 /** @param onLog receives each line that the Worker, the node or workerd logs */
 export async function serveNode(
-  { statePath, deployment, scriptPath, variables }: NodeSettings,
+  { statePath, deployment, scriptPath, variables, objects = { RAFT_NODE: "KeyValueNode" } }: NodeSettings,
   onLog: (line: string) => void,
 ): Promise<NodeServer> {
   const worker = {
     ...deployment,
     entry: "",
     script: readFileSync(scriptPath, "utf8"),
-    objects: { RAFT_NODE: "KeyValueNode" },
+    objects,
     variables,
   };
   const miniflare = await startWorkers([worker], { statePath, onLog });

@@ -6,10 +6,7 @@ import type { Section, Settings } from "../section.ts";
 import { quantile } from "../statistics.ts";
 
 const inFlight = 1000;
-const valueBytes = 100;
 const keys = 1000;
-/** V8 compiles for some seconds. */
-const warmUpMs = 5000;
 
 export const streamSection: Section = {
   name: "stream",
@@ -27,8 +24,12 @@ async function measure({ raft }: Arena, { seconds }: Settings): Promise<SectionR
   };
 }
 
-/** Returns the latencies of the writes that are answered within `durationMs`, after a time to warm up. */
-async function writeOver(url: string, durationMs: number): Promise<readonly number[]> {
+/** Returns the latencies of the writes that are answered within `durationMs`, after a time in which V8 compiles. */
+export async function writeOver(
+  url: string,
+  durationMs: number,
+  { valueBytes = 100, warmUpMs = 5000 } = {},
+): Promise<readonly number[]> {
   const socket = new WebSocket(url);
   const sentMs: number[] = [];
   const latenciesMs: number[] = [];
