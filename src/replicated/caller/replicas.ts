@@ -21,7 +21,6 @@ import {
   sweep,
 } from "./moving.ts";
 import type { IfKnown, Wrapped, WrappedInstance } from "../replicate.ts";
-import type { RemoteMethod } from "./remote-types.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
 /** A replicated object, as its callers see it: with the methods of its class. */
@@ -30,7 +29,7 @@ export type Replica<Class> = ReplicaMethods<Class> & ReplicaConnections;
 export type ReplicaMethods<Class> = {
   readonly [
     Name in Exclude<keyof Class, keyof Replicated> as Class[Name] extends (...args: never) => unknown ? Name : never
-  ]: Class[Name] extends (...args: infer Args) => infer Result ? RemoteMethod<Args, Awaited<Result>> : never;
+  ]: Class[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Awaited<Result>> : never;
 };
 
 export interface Replicas<Class> {
