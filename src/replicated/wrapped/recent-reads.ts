@@ -3,25 +3,26 @@
 import { encodeResult } from "../codec/call-codec.ts";
 import { interrupted } from "../codec/claim.ts";
 
-/** For all objects of the isolate. Beyond it the oldest results go, and a repetition of their calls fails. */
+/** For each pool of the isolate. Beyond it the oldest results go, and a repetition of their calls fails. */
 const maxBytes = 4 * 1024 * 1024;
-/** A few long results must not push out all the others. */
-const maxResultBytes = 64 * 1024;
+/** A few long results must not push out all the others, so they have a pool of their own. */
+const maxShortBytes = 64 * 1024;
 /** What a result takes beside its bytes. */
 const entryBytes = 256;
 /** The isolate knows at least so many of its latest calls, whatever their results, and at most twice as many. */
 const minCalls = 16_384;
 
-const recent = { results: new Map<string, Uint8Array>(), bytes: 0, instances: 0 };
+const newPool = () => ({ results: new Map<string, Uint8Array>(), bytes: 0 });
+const [short, long, created] = [newPool(), newPool(), { instances: 0 }];
 let [calls, olderCalls] = [new Set<string>(), new Set<string>()];
 
 export class RecentReads {
   /** A result of an earlier instance may come from a deposed leader, and so was never valid. */
-  private readonly prefix = `${(recent.instances += 1)} `;
+  private readonly prefix = `${(created.instances += 1)} `;
 
   find(call: string): Uint8Array | undefined {
     const key = this.prefix + call;
-    const result = recent.results.get(key);
+    const result = short.results.get(key) ?? long.results.get(key);
     if (result !== undefined || !(calls.has(key) || olderCalls.has(key))) return result;
     const cause = new Error("It has stored nothing. Its response was lost, and the object has no copy of the result.");
     return encodeResult({ kind: "threw", error: interrupted(cause) }, "");
@@ -31,7 +32,7 @@ export class RecentReads {
     const key = this.prefix + call;
     if (calls.size >= minCalls) [olderCalls, calls] = [calls, new Set()];
     calls.add(key);
-    if (result.length > maxResultBytes) return;
+    const recent = result.length > maxShortBytes ? long : short;
     recent.results.set(key, result.slice());
     recent.bytes += entryBytes + result.length;
     for (const [oldest, { length }] of recent.results) {

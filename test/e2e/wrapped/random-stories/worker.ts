@@ -114,7 +114,7 @@ function losingPage(namespace: Env["WRAPPED"], meanwhile: () => Promise<unknown>
   return { getByName, idFromName, idFromString: (text: string) => namespace.idFromString(text) } as never;
 }
 
-/** Returns how often the room has run a call whose response is lost. The call may fail as interrupted. */
+/** Returns how often the room has run a call whose response is lost. The call may fail as interrupted if other results follow it. */
 async function lostResponse(subject: Subject, length: number, others: number): Promise<number> {
   const stub = subject.open({});
   let made = 0;
@@ -126,7 +126,7 @@ async function lostResponse(subject: Subject, length: number, others: number): P
     .open({}, meanwhile)
     .nextPage(length)
     .catch((error: unknown) => {
-      if (!("interrupted" in (error as Error))) throw error;
+      if (others === 0 || !("interrupted" in (error as Error))) throw error;
     });
   return (await stub.nextPage(0)).page - before - made - 1;
 }
