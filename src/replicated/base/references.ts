@@ -25,6 +25,15 @@ export function memberAt(reference: object, path: readonly string[]): [member: u
   return [member, owner];
 }
 
+/** Returns the names of the getters that a reference inherits, and runs none of them. */
+export function gettersOf(reference: object): string[] {
+  const owner = Reflect.getPrototypeOf(reference);
+  if (owner === null || owner === Object.prototype || typeof reference === "function") return [];
+  const members = Object.getOwnPropertyDescriptors(owner);
+  const own = Object.keys(members).filter((name) => members[name]?.get !== undefined);
+  return [...own, ...gettersOf(owner).filter((name) => !Object.hasOwn(members, name))];
+}
+
 export function missingMethod(name = ""): TypeError {
   return new TypeError(`The RPC receiver does not implement the method "${name}".`);
 }

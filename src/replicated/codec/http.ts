@@ -2,7 +2,7 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
-import { awaitOrThrow, Deadline } from "../../support/time.ts";
+import { awaitOrThrow } from "../../support/time.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
 import { type BodySource, completeStream, sourceOf } from "./body.ts";
 
@@ -105,15 +105,14 @@ export function splitResponse(response: unknown): {
   return { head: { status, statusText, headers: [...headers], body: null, length: source?.length }, source };
 }
 
-/** Reads a body before its call is sent. A request can be the slow upload of a client, so its time begins anew with each chunk. */
+/** Reads a body before its call is sent. It can be the slow upload of a client, so its time begins anew with each chunk. */
 export function readInTime(source: BodySource, of: "argument" | "request", ms: number): Promise<Uint8Array> {
-  const deadline = new Deadline(ms);
   const giveUp = (): Error => {
     source.cancel();
-    const message = `A stream in this call's ${of} was still open after a wait of ${ms} ms, so the call has not run. durable-raft reads it whole first. Send it in parts, or use a WebSocket.`;
+    const message = `A stream in this call's ${of} was still open after ${ms} ms without a chunk, so the call has not run. durable-raft reads it whole first. Send it in parts, or use a WebSocket.`;
     return new ApiError("timeout", message);
   };
-  const read = () => awaitOrThrow(source.read(), of === "request" ? ms : deadline.timeoutMs, giveUp);
+  const read = () => awaitOrThrow(source.read(), ms, giveUp);
   return readBody({ ...source, read }, of);
 }
 

@@ -59,7 +59,7 @@ test("the stub of an object that is still plain does not reach the command that 
   expect(await call("moved", "unmoved", "$move")).toContain("There is no method $move()");
 });
 
-test.concurrent.for(["silent", "endless", "second", "response", "fetch"])(
+test.concurrent.for(["silent", "second", "response", "fetch"])(
   "a call whose stream stays open times out without running, cancels the stream, and lets the next call go: %s",
   async (kind) => {
     expect(await call("wrapped", "open", kind, kind)).toEqual([
@@ -69,6 +69,17 @@ test.concurrent.for(["silent", "endless", "second", "response", "fetch"])(
   },
 );
 
-test.concurrent("an upload through fetch can take longer than the timeout while it makes progress", async () => {
-  expect(await call("wrapped", "upload", "")).toBe(80);
+test.concurrent.for(["fetch", "measure"])(
+  "an upload can take longer than the timeout while it makes progress: %s",
+  async (method) => {
+    expect(await call("wrapped", "upload", method, `${method}Upload`)).toBe(80);
+  },
+);
+
+test("a method of a stub or of a target works as a value, through Cap'n Web and from a wrapped class", async () => {
+  expect(await call("wrapped", "methodAsValue", "")).toEqual([1, 2, 3, 4, 1]);
+});
+
+test("Cap'n Web is refused a target's getter, and gets its method", async () => {
+  expect(await call("wrapped", "getterOfTarget", "")).toEqual([expect.stringContaining("Make it a method"), 1]);
 });

@@ -27,13 +27,19 @@ export interface Crossing {
 export function drawCrossings(random: Random, share: number): Crossing[] {
   return [...targets, ...functions].flatMap((kind) =>
     ways.flatMap((way) => {
-      const uses: Use[] = [...commonUses, ...(functions.some((one) => one === kind) ? ["call" as const] : getters)];
+      const all: Use[] = [...commonUses, ...(functions.some((one) => one === kind) ? ["call" as const] : getters)];
+      const uses = all.filter((use) => way !== "resultThroughCapnWeb" || !looksLikeMethod(kind, use));
       const certain = random.pick(uses);
       return uses
         .filter((use) => use === certain || random.chance(share))
         .map((use) => ({ kind, way, use, path: Array.from({ length: random.below(3) }, () => random.pick(places)) }));
     }),
   );
+}
+
+/** A caller knows only the getters of a bare target. Cap'n Web gets any other member as a method, as the manual's table says. */
+function looksLikeMethod(kind: Kind, use: Use): boolean {
+  return use === "missingGetter" || (["stubOfTarget", "webStub"].includes(kind) && getters.some((one) => one === use));
 }
 
 /** Returns the words of the error with which a wrapped class refuses the crossing, if the manual's table has a row for it. */

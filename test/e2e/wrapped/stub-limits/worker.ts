@@ -3,12 +3,29 @@
 // The stubs are `Loose`.
 // oxlint-disable typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return, typescript/no-unsafe-argument
 
-import { newHttpBatchRpcResponse } from "capnweb";
-import { DurableObject } from "cloudflare:workers";
+import { newHttpBatchRpcResponse, RpcStub as WebStub } from "capnweb";
+import { DurableObject, RpcTarget } from "cloudflare:workers";
 import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../src/index.ts";
 import type { Loose } from "../twins/desk.ts";
 
-class Tally extends DurableObject {
+class Session extends RpcTarget {
+  private readonly tally: Tally;
+
+  constructor(tally: Tally) {
+    super();
+    this.tally = tally;
+  }
+
+  get count(): number {
+    return this.add();
+  }
+
+  add(): number {
+    return this.tally.add();
+  }
+}
+
+class Tally extends DurableObject<Loose> {
   add(): number {
     const count = (this.ctx.storage.kv.get<number>("count") ?? 0) + 1;
     this.ctx.storage.kv.put("count", count);
@@ -17,6 +34,22 @@ class Tally extends DurableObject {
 
   "#tag"(): string {
     return "own";
+  }
+
+  session(): Session {
+    return new Session(this);
+  }
+
+  async measure(stream: ReadableStream): Promise<number> {
+    return (await new Response(stream).text()).length;
+  }
+
+  async handOn(name: string): Promise<unknown> {
+    return await this.env.plain.getByName("a").use(stubOf(this.env, { binding: "wrapped", name }).add);
+  }
+
+  async use(callback: Loose): Promise<unknown> {
+    return await callback();
   }
 
   async relay(stub: Loose, name: string, argument: unknown): Promise<unknown> {
@@ -70,21 +103,20 @@ const stubOf = (env: Loose, { binding, name }: Pick<Order, "binding" | "name">, 
   replicas(env[binding]).getByName(name, { timeoutMs: 40_000, ...options });
 
 /** A stream that gets a chunk every 50 ms, and ends after so many. */
-function slowStream(chunks: number, canceled?: () => void): ReadableStream {
+function slowStream(chunks: number): ReadableStream {
   let left = chunks;
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
     await scheduler.wait(50);
     if ((left -= 1) < 0) controller.close();
     else controller.enqueue(Uint8Array.of(97));
   };
-  return new ReadableStream({ pull, ...(canceled && { cancel: canceled }) });
+  return new ReadableStream({ pull });
 }
 
 const timeoutMs = 3000;
 
 const openCalls: Record<string, (stub: Loose, canceled: () => void) => Promise<unknown>> = {
   silent: (stub, cancel) => stub.add(new ReadableStream({ cancel })),
-  endless: (stub, cancel) => stub.add(slowStream(Infinity, cancel)),
   second: (stub, cancel) => stub.add(new IdentityTransformStream().readable, new ReadableStream({ cancel })),
   response: (stub, cancel) => stub.add(new Response(new ReadableStream({ cancel }))),
   fetch: (stub, cancel) => stub.fetch("http://tally/", { method: "POST", body: new ReadableStream({ cancel }) }),
@@ -117,8 +149,21 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
     await canceled.promise;
     return await Promise.all(calls);
   },
+  async methodAsValue(env, order) {
+    const stub = stubOf(env, order);
+    const session = await stub.session();
+    const api: Loose = new WebStub(() => ({ own: stub.add, held: session.add, pipelined: stub.session().add }));
+    const { own, held, pipelined } = await api();
+    const awaited = await (new WebStub(stub) as Loose).add;
+    return [await own(), await held(), await pipelined(), await awaited(), await stub.handOn("handedOn")];
+  },
+  async getterOfTarget(env, order) {
+    const session: Loose = new WebStub(await stubOf(env, order).session());
+    return [await session.count.catch(String), await (await session.add)()];
+  },
   async upload(env, order) {
     await stubOf(env, order).add();
+    if (order.method === "measure") return await stubOf(env, order, { timeoutMs }).measure(slowStream(80));
     const init = { method: "POST", body: slowStream(80) };
     return (await (await stubOf(env, order, { timeoutMs }).fetch("http://tally/", init)).text()).length;
   },

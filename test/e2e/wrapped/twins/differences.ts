@@ -167,6 +167,8 @@ export const harmless: Readonly<Record<string, readonly string[]>> = {
   "`stub.adder()(1)`, for a returned function": [],
   "a pipelined call of `pipe`, `getReader` or `throw`": [],
   "`stub.add` as a value, such as a callback": [],
+  "a getter of the object or of a `new RpcStub()`, through Cap'n Web": [],
+  "the type of a returned function or target": [],
   "the target within `new RpcStub()`": [],
   "the order of calls between a stub and its returned targets": [],
   "a typed array over a part of a buffer": [],
