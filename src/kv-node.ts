@@ -5,18 +5,14 @@ import { StreamReader } from "./api/streamed-commands.ts";
 import { isInMaintenance, operatorCaller } from "./cluster/access/maintenance.ts";
 import { isPlanned } from "./cluster/base/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
-import { allowedRules, readHistoryLimit, readStoreLimit, retentionOf, workerExports } from "./env.ts";
+import { allowedRules, readHistoryLimit, retentionOf, workerExports } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
-import { shortAt } from "./protocol/calls.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
 import { ReplicatedObject, shutsOut } from "./node/replicated-object.ts";
 import type { SnapshotStore } from "./node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
 import { callerTags } from "./node/streams/subscribers.ts";
-
-/** The share of its limit up to which a store grows by its conversion. At `shortAt` it would give up history. */
-const convertsUpTo = shortAt - 0.1;
 
 /** The Durable Object class of the key-value store's nodes. Export it from your Worker, and bind it as `RAFT_NODE`. */
 export class KeyValueNode extends ReplicatedObject {
@@ -27,15 +23,12 @@ export class KeyValueNode extends ReplicatedObject {
 
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
-    const maxBytes = readStoreLimit(this.env);
     const [group = ""] = this.ctx.id.name?.split("/") ?? [];
     const isBackedUp = this.env.RAFT_BACKUPS !== undefined && isPlanned(this.env, group) !== false;
     return new KeyValueMachine(sql, {
       retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
       savedRevision: () => (isBackedUp ? this.groupSettings.marks?.savedRevision : undefined),
       marks: () => this.groupSettings.marks,
-      isShortOfSpace: () =>
-        this.ctx.storage.sql.databaseSize > convertsUpTo * Math.min(maxBytes, this.groupSettings.maxBytes ?? maxBytes),
       rules: allowedRules(this.env),
       graceMs: clockMarginMsOf(readTiming(this.env)),
     });

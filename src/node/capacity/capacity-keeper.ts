@@ -73,6 +73,8 @@ const copies = 2;
 const stagingStopsAt = 0.97;
 /** Within this time a compaction frees pages on all nodes, and the leader learns of it. */
 const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
+/** Optional work adds no data above this share, because the group gives up old data at `shortAt`. */
+const nearlyShortAt = shortAt - 0.1;
 /** Below this share, the next check can wait a little. */
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to free space after it has refused a command. */
@@ -149,6 +151,12 @@ export class CapacityKeeper {
     return this.fullMember(0) === undefined ? undefined : this.host.view();
   }
 
+  /** The last argument of `StateMachine.timerCommand`. */
+  isNearlyShort(): boolean {
+    if (this.usedShare() >= farFromShortAt) this.host.refreshSize();
+    return this.usedShare() > nearlyShortAt;
+  }
+
   /** For `NextEntry.space`. Call it when the whole log is applied. */
   freeSpace(): FreeSpace | undefined {
     if (this.sizes().every(isFarFromFull)) return undefined;
@@ -171,7 +179,7 @@ export class CapacityKeeper {
     const { host } = this;
     const nowMs = host.nowMs();
     if (this.spaceCommand !== null || nowMs < this.nextReclaimMs || !host.leads()) return;
-    const used = Math.max(...this.sizes().map(({ bytes, limit }) => bytes / limit));
+    const used = this.usedShare();
     const fullest = nowMs - this.refusedMs < refusalCountsMs ? Math.max(used, fullAt) : used;
     if (fullest < farFromShortAt) this.nextReclaimMs = nowMs + pauseMs.far;
     if (fullest < shortAt) return;
@@ -378,6 +386,11 @@ export class CapacityKeeper {
   private fillsTo(mark: Mark, bytes: number): boolean {
     const growth = this.openBytes + bytes + (this.host.machine().deferredBytes?.() ?? 0);
     return this.sizes().some((size) => reaches(mark, size, growth));
+  }
+
+  /** The share of its limit that the fullest member uses. */
+  private usedShare(): number {
+    return Math.max(...this.sizes().map(({ bytes, limit }) => bytes / limit));
   }
 
   private sizes(): readonly MemberSize[] {

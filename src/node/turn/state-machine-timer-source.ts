@@ -91,7 +91,7 @@ export class StateMachineTimerSource {
       return;
     }
     const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
-    const command = machine.timerCommand?.(capacity.whenFull(), rules);
+    const command = machine.timerCommand?.(capacity.whenFull(), rules, capacity.isNearlyShort());
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor("timer", [command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

@@ -134,13 +134,11 @@ test("deleted keys count towards the limit of a transaction until they have move
 });
 
 test("a store that is short of space keeps its deleted keys where they are, until a compaction removes them", () => {
-  let isShort = false;
-  const store = muchUsed({ isShortOfSpace: () => isShort });
+  const store = muchUsed();
   store.rules = liveRules;
   const { revision } = store.run(txn([put("a", "")]));
   for (let steps = 1; store.machine.nextTimerMs() !== null; steps += 1) {
-    store.run(decodeCommand(store.machine.timerCommand())!.body);
-    isShort = steps === 3;
+    store.run(decodeCommand(store.machine.timerCommand(undefined, 0, steps === 4))!.body);
     store.restart();
   }
   expect([unmoved(store), store.rows("kv_deleted")]).toEqual([170, 30]);
