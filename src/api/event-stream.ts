@@ -31,7 +31,7 @@ const comment = ":\n\n";
 
 /**
  * Streams the events, with comments in between that keep the connection open. `end` is aborted when the client
- * disconnects, and should stop the source of the events.
+ * disconnects or has stopped reading, and should stop the source of the events.
  */
 export function eventStreamResponse(
   request: Request,
@@ -47,12 +47,15 @@ export function eventStreamResponse(
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
-  const body = new StreamBody(() => {
+  const stop = (): void => {
     clearInterval(timer);
     end.abort();
-  });
+  };
+  const body = new StreamBody(stop);
   const timer = setInterval(() => {
     if (body.isIdle) void body.send(comment);
+    // A client that is still there gets the events that wait, and then the end of the stream.
+    else if (body.isAbandoned) stop();
   }, keepAliveMs);
   body.endWith(request.signal);
   // Not in the loop, which would keep the events in memory while it waits for the client.

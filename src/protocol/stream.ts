@@ -13,6 +13,12 @@ export const maxOpenLength = 2 * maxMessageLength;
 export const commandTimeoutMs = 10_000;
 
 /**
+ * An outage can lose the end of a connection, and then no event reports that the reader has left. So the sender of a streamed
+ * response gives up a reader that has taken nothing for this long. A reader that is still there resumes with a new stream.
+ */
+export const maxUntakenMs = 120_000;
+
+/**
  * Why a node closes a stream, with the code of the WebSocket (RFC 6455, section 7.4.1, and its registry). The client continues
  * at the next leader after 1012 and 1013.
  */

@@ -40,7 +40,8 @@ test("an isolate that is full of watches refuses further ones until one ends, an
 test("a watch counts as long as its request runs", async () => {
   vi.useFakeTimers({ shouldAdvanceTime: true });
   const [{ watches }, app] = [useBudget(), new StoreApp()];
-  await app.fetch("GET", "watch");
+  const { body } = await app.fetch("GET", "watch");
+  void body?.pipeTo(new WritableStream());
   await vi.advanceTimersByTimeAsync(120_000);
   expect(watches.enter(maxWatchesBytes)).toBeNull();
   vi.clearAllTimers();

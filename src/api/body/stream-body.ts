@@ -1,5 +1,6 @@
 /** The body of a response that streams messages, which count in the isolate's memory until the client has them. */
 
+import { maxUntakenMs } from "../../protocol/stream.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
 import { maxLagMs, minBytesPerMs, outOfMemory } from "./request-memory.ts";
 
@@ -28,6 +29,8 @@ export class StreamBody {
   private readonly messages: Message[] = [];
   /** When the first of the messages became the first. */
   private sinceMs = 0;
+  /** When the stream last received a chunk. */
+  private chunkMs = 0;
 
   /**
    * @param onEnd also called when the client has disconnected, or was too slow while other streams needed its memory
@@ -60,6 +63,11 @@ export class StreamBody {
     return this.messages.length === 0;
   }
 
+  /** Whether a message has waited for `maxUntakenMs`, in which the client has taken nothing. */
+  get isAbandoned(): boolean {
+    return !this.isIdle && Date.now() - Math.max(this.sinceMs, this.chunkMs) >= maxUntakenMs;
+  }
+
   /** Resolves when the client has taken the text, or is gone. */
   send(text: string): Promise<void> {
     if (this.controller === null) return Promise.resolve();
@@ -84,6 +92,7 @@ export class StreamBody {
       if ((this.controller?.desiredSize ?? 0) <= 0) return;
       const { bytes, sentBytes } = first;
       if (sentBytes < bytes.length) {
+        this.chunkMs = Date.now();
         first.sentBytes = Math.min(bytes.length, sentBytes + this.chunkBytes);
         this.controller?.enqueue(bytes.length <= this.chunkBytes ? bytes : bytes.slice(sentBytes, first.sentBytes));
       } else {

@@ -28,6 +28,8 @@ export type WatchResponseOptions<Value, Watched = InitialWatchOptions, Key = str
 
 /** Some proxies close a connection that is silent for 30 seconds. A write also reveals that the browser has left. */
 const keepAliveMs = 15_000;
+/** A browser that takes nothing in so many of these intervals may have left unnoticed. If it is still there, it reconnects. */
+const maxUntakenIntervals = 8;
 /** How long the browser waits before it reconnects. */
 const retryMs = 1000;
 const retryAfterFailureMs = 5000;
@@ -101,23 +103,33 @@ export async function watchResponse<Value>(
 /** Calls `next` only as fast as the browser reads. Aborts `end` when the stream ends. */
 function streamOf(next: () => Promise<string | null>, end: Limit): ReadableStream<Uint8Array> {
   let isCanceled = false;
+  let untakenIntervals = 0;
+  let timer: ReturnType<typeof setInterval>;
   return new ReadableStream<Uint8Array>({
-    start: (controller) => controller.enqueue(utf8(`retry: ${retryMs}\n\n`)),
-    async pull(controller) {
-      const timer = setInterval(() => {
-        if (!isCanceled && controller.desiredSize === 1) controller.enqueue(utf8(":\n\n"));
+    start(controller) {
+      controller.enqueue(utf8(`retry: ${retryMs}\n\n`));
+      timer = setInterval(() => {
+        untakenIntervals = controller.desiredSize === 1 ? 0 : untakenIntervals + 1;
+        if (untakenIntervals === 0) controller.enqueue(utf8(":\n\n"));
+        if (untakenIntervals > maxUntakenIntervals) end.abort();
+        if (end.isOver) clearInterval(timer);
       }, keepAliveMs);
+    },
+    async pull(controller) {
+      untakenIntervals = 0;
       const text = await next().catch((error: unknown) => {
         end.abort();
         return reportFailure(error);
       });
-      clearInterval(timer);
       if (isCanceled) return;
       if (text !== null) controller.enqueue(utf8(text));
-      if (text === null || end.isOver) controller.close();
+      if (text !== null && !end.isOver) return;
+      clearInterval(timer);
+      controller.close();
     },
     cancel() {
       isCanceled = true;
+      clearInterval(timer);
       end.abort();
     },
   });

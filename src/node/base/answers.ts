@@ -13,6 +13,7 @@ import {
 import type { ResponseParts } from "../../protocol/short-body.ts";
 import { isolate } from "../../support/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
+import { maxUntakenMs } from "../../protocol/stream.ts";
 import type { ChunkWriter } from "../streams/gated-streams.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
@@ -138,6 +139,15 @@ export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
 function writeCounted(writer: ChunkWriter, bytes: Uint8Array, object: string): void {
   const share = bytes.length < largeAnswerBytes ? null : isolate.memory().share("answers", object);
   share?.hold(bytes.length, maxUnsentMs);
-  const release = (): void => share?.release();
+  const timer = share === null ? null : setTimeout(() => giveUpReader(writer), maxUntakenMs);
+  const release = (): void => {
+    share?.release();
+    if (timer !== null) clearTimeout(timer);
+  };
   writer.write(bytes).then(release, release);
+}
+
+/** An open response keeps its object in memory, and `close` would wait for the reader. */
+export function giveUpReader(writer: ChunkWriter): void {
+  writer.abort(new Error("The reader of this stream has stopped reading.")).catch(() => undefined);
 }

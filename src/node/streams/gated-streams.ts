@@ -1,6 +1,6 @@
 /** Opens streamed responses whose chunks leave only when the writes before them are durable. */
 
-export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array>, "close" | "closed"> {
+export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array>, "abort" | "close" | "closed"> {
   /** Resolves when the reader has taken the chunk. */
   write(chunk: Uint8Array): Promise<void>;
 }
@@ -31,7 +31,8 @@ export class GatedStreams {
       confirmed = Promise.all([confirmed, this.sync()]).then(() => undefined, fail);
       return confirmed.then(() => writer.write(chunk));
     };
-    return { readable, writer: { write, close: () => confirmed.then(() => writer.close()), closed: writer.closed } };
+    const close = (): Promise<void> => confirmed.then(() => writer.close());
+    return { readable, writer: { write, close, abort: (reason) => writer.abort(reason), closed: writer.closed } };
   }
 
   private sync(): Promise<void> {

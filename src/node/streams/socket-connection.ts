@@ -39,6 +39,8 @@ interface Kept {
   readonly lastPingMs: number | null;
   /** Missing if an earlier version has stored it. */
   readonly lastWriteMs?: number;
+  /** When the client last sent anything but `ping`. */
+  readonly lastMessageMs?: number;
 }
 
 /** Returns the request that resumes a socket's stream after hibernation, or null. */
@@ -71,6 +73,9 @@ export interface SocketHost {
 /** A ping that comes this long after the last write counts for all of it. */
 const settledMs = 500;
 
+/** A browser runs the timers of a hidden page once a minute, and must be able to miss some of its pings. */
+const maxSilentMs = 5 * 60_000;
+
 const encoder = new TextEncoder();
 
 /**
@@ -95,6 +100,7 @@ export class SocketConnection implements Connection {
   private sincePingBytes: number;
   private lastPingMs: number | null;
   private lastWriteMs: number;
+  private lastMessageMs: number;
   /** How much of the unproven bytes was sent on credit. */
   private creditBytes = 0;
   /** How much of them this instance has sent. They count in the isolate's memory. */
@@ -113,6 +119,7 @@ export class SocketConnection implements Connection {
     this.sincePingBytes = kept?.sincePingBytes ?? 0;
     this.lastPingMs = kept?.lastPingMs ?? null;
     this.lastWriteMs = kept?.lastWriteMs ?? Date.now();
+    this.lastMessageMs = kept?.lastMessageMs ?? 0;
   }
 
   get pendingBytes(): number {
@@ -141,7 +148,19 @@ export class SocketConnection implements Connection {
 
   /** Returns undefined if the subscriber may send no messages. */
   receive(message: string | ArrayBuffer): Promise<void> | undefined {
+    this.lastMessageMs = Date.now();
     return this.receiver?.(message);
+  }
+
+  /**
+   * A subscriber's socket wakes its group each minute, and an outage can lose its end. So it is closed when its pings have ended.
+   * The silence of a client that has never sent a ping, or that has a protocol of its own, says nothing.
+   */
+  tick(): void {
+    if (this.closed || this.isAdopted) return;
+    const lastPingMs = this.lastPing();
+    if (lastPingMs === null || Date.now() - Math.max(lastPingMs, this.lastMessageMs) < maxSilentMs) return;
+    this.fail(closeCodes.elsewhere, "no ping has arrived for five minutes: open another stream");
   }
 
   write(message: Uint8Array | string): void {
@@ -177,9 +196,16 @@ export class SocketConnection implements Connection {
     if (request.length > maxKeptBytes) {
       return this.fail(closeCodes.tooLong, "the state that resumes the stream is too long to be stored");
     }
-    const { owedBytes: pendingBytes, sincePingBytes, lastPingMs, lastWriteMs } = this;
+    const { owedBytes: pendingBytes, sincePingBytes, lastPingMs, lastWriteMs, lastMessageMs } = this;
     // A view would take its whole buffer along, which can have much more than an attachment may.
-    const kept: Kept = { request: request.slice(), pendingBytes, sincePingBytes, lastPingMs, lastWriteMs };
+    const kept: Kept = {
+      request: request.slice(),
+      pendingBytes,
+      sincePingBytes,
+      lastPingMs,
+      lastWriteMs,
+      lastMessageMs,
+    };
     this.socket.serializeAttachment(kept);
     this.host.onKept?.();
   }

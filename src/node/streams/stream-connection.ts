@@ -2,6 +2,8 @@
 
 import { encodeLengthPrefixed, encodeNote, endOfParts } from "../../bytes/parts.ts";
 import { concatenate } from "../../bytes/records.ts";
+import { maxUntakenMs } from "../../protocol/stream.ts";
+import { giveUpReader } from "../base/answers.ts";
 import type { ChunkWriter } from "./gated-streams.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketHost } from "./socket-connection.ts";
@@ -35,6 +37,8 @@ export class StreamConnection implements Connection {
   private waiting: Uint8Array[] = [];
   private isWriting = false;
   private isEnding = false;
+  /** When `checkReader` first saw the chunk, or the end, that the reader has yet to take. */
+  private untakenSinceMs: number | null = null;
   private proceed: (() => void) | null = null;
   private silentSinceMs: number;
   private silent = true;
@@ -95,6 +99,17 @@ export class StreamConnection implements Connection {
     if (nowMs - this.silentSinceMs >= keepAliveMs) this.send(emptyPart);
   }
 
+  /** Called regularly, also after the subscription has ended. Gives up a reader that has taken nothing for `maxUntakenMs`. */
+  checkReader(nowMs: number): void {
+    if (!this.isWriting && !this.isEnding) return;
+    this.untakenSinceMs ??= nowMs;
+    if (nowMs - this.untakenSinceMs < maxUntakenMs) return;
+    this.isEnding = true;
+    this.waiting = [];
+    giveUpReader(this.writer);
+    this.host.onGone();
+  }
+
   /** Sends an empty part, unless the reader has other parts to take. */
   showLife(): void {
     if (this.unreadBytes === 0) this.send(emptyPart);
@@ -119,6 +134,7 @@ export class StreamConnection implements Connection {
     this.isWriting = true;
     const taken = (): void => {
       this.isWriting = false;
+      this.untakenSinceMs = null;
       this.add(-chunk.length);
       this.flush();
       if (this.unreadBytes <= drainedBytes) this.announceDrain();

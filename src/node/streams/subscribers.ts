@@ -258,6 +258,7 @@ export class Subscribers {
     const node = this.running();
     node?.driver.turn(node.nowMs());
     if (node !== null) for (const connection of this.lively) connection.showLife();
+    for (const connection of this.streams.keys()) connection.checkReader(Date.now());
     this.scheduleTick();
   };
 }

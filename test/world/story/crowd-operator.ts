@@ -9,7 +9,7 @@ import type { ImportResult } from "../../../src/client/index.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
-import { day, minute, play, type Reply } from "../world.ts";
+import { day, play, type Reply } from "../world.ts";
 import { codeMs, Customer } from "./customer.ts";
 import { presentCode, Site, Usage } from "./site.ts";
 import { Story, tokenIn } from "./story.ts";
@@ -110,14 +110,8 @@ class Crowd {
 
   /** Days of a group that stays active would take very long to simulate, so it asserts that none does. */
   async passDays(days: number): Promise<void> {
-    const { site } = this.story;
-    const requests = (): number => site.meters().reduce((sum, meter) => sum + meter.requests, 0);
-    await site.restart();
-    await site.sleep(10 * minute);
-    const before = requests();
-    await site.sleep(minute);
-    assert.equal(requests(), before, "a group has stayed active");
-    await site.sleep(days * day);
+    await this.story.rest();
+    await this.story.site.sleep(days * day);
   }
 
   async revisionOf(group: string): Promise<number> {

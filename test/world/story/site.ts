@@ -19,6 +19,7 @@ import { Isolate } from "../../system/isolate.ts";
 import { maxDeferralMs, type StoredObject } from "../../system/object.ts";
 import { ObjectSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";
+import { activeObjects } from "../rest.ts";
 import { usualSettings, World } from "../world.ts";
 import { SimulatedProcess } from "./process.ts";
 import { type Binding, bindings, classesOn, type Room, roomOf } from "./rooms.ts";
@@ -161,11 +162,9 @@ export class Site extends World {
     await this.update(strategy);
   }
 
-  /** Ends the Worker's isolate and restarts the objects. An outage can lose the end of a connection, which the network never notices. */
-  async restart(): Promise<void> {
-    this.serving.isolate.end();
-    this.serving = this.startWorker();
-    await this.deploy(500);
+  /** The objects that do not come to rest. A room keeps its guest's WebSocket. */
+  activeObjects(): Promise<string[]> {
+    return activeObjects(this, (name) => this.classNodes.has(name));
   }
 
   connect(options: ConnectOptions): RaftClient {

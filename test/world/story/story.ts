@@ -82,7 +82,14 @@ export class Story implements Stage {
 
   async chapter(name: string, tell: (story: Story) => Promise<unknown>): Promise<void> {
     this.transcript.chapter = name;
-    await tell(this).catch(failedIn(`"${name}"${this.isTwin ? " of the twin" : ""}`));
+    await tell(this)
+      .then(() => this.rest())
+      .catch(failedIn(`"${name}"${this.isTwin ? " of the twin" : ""}`));
+  }
+
+  /** Asserts that all groups come to rest. */
+  async rest(): Promise<void> {
+    assert.deepEqual(await this.site.activeObjects(), [], "a group has stayed active");
   }
 
   /** Does nothing in the twin. */
