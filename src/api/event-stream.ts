@@ -47,6 +47,7 @@ export function eventStreamResponse(
     "cache-control": "no-store, no-transform",
     "x-accel-buffering": "no",
   });
+  let isGivenUp = false;
   const stop = (): void => {
     clearInterval(timer);
     end.abort();
@@ -54,13 +55,13 @@ export function eventStreamResponse(
   const body = new StreamBody(stop);
   const timer = setInterval(() => {
     if (body.isIdle) void body.send(comment);
-    // A client that is still there gets the events that wait, and then the end of the stream.
-    else if (body.isAbandoned) stop();
+    isGivenUp = body.isAbandoned;
+    if (isGivenUp) stop();
   }, keepAliveMs);
   body.endWith(request.signal);
   // Not in the loop, which would keep the events in memory while it waits for the client.
   const send = (step: IteratorResult<readonly ServerSentEvent[], void>): Promise<void> => {
-    if (step.done === true) return body.close();
+    if (step.done === true) return isGivenUp ? Promise.resolve() : body.close();
     return body.send(step.value.length === 0 ? comment : step.value.map(textOf).join(""));
   };
   const sendAll = async (): Promise<void> => {
@@ -68,6 +69,9 @@ export function eventStreamResponse(
     await body.send(`retry: ${retryMs}\n\n`);
     try {
       while (!end.signal.aborted) await events.next().then(send);
+      // A client that is still there has taken the events that waited.
+      if (isGivenUp)
+        throw new ApiError("unavailable", "The client has read nothing for two minutes. Resume the stream.");
     } catch (error) {
       await send(failure(error));
     }

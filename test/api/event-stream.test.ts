@@ -27,11 +27,14 @@ test("a client that reads rarely keeps its stream", async () => {
   expect(signal.aborted).toBe(false);
 });
 
-test("the source is stopped while a client takes nothing, and that client later gets events without a gap, and the end", async () => {
+test("the source is stopped while a client takes nothing, and that client later gets events without a gap, and a failure", async () => {
   const { reader, signal } = open();
   const ids = [(await reader.next())?.id];
   await vi.advanceTimersByTimeAsync(2 * maxUntakenMs);
   expect([signal.aborted, vi.getTimerCount()]).toEqual([true, 0]);
-  for (let event = await reader.next(); event !== undefined; event = await reader.next()) ids.push(event.id);
+  for (let event = await reader.next(); event !== undefined; event = await reader.next()) {
+    ids.push(event.id ?? `${event.event} ${JSON.stringify(event.data)}`);
+  }
+  expect(ids.pop()).toMatch(/^failure .*"unavailable"/);
   expect(ids).toEqual(ids.map((_, at) => String(at + 1)));
 });
