@@ -44,6 +44,16 @@ async function deleteMany(system: SimulatedSystem, random: Random, count: number
   await ask(client, random, { kind: "other" }, "DELETE", `kv?prefix=${prefix}`, { headers });
 }
 
+/** A group takes a raised format with the first write after its leader has heard from all members. The first write wakes them. */
+async function writeTwice(system: SimulatedSystem, random: Random): Promise<void> {
+  const client = system.newClient(random);
+  for (const body of ["1", "2"]) {
+    const headers = { "idempotency-key": `raised-${body}` };
+    await system.until(begin(ask(client, random, { kind: "other" }, "PUT", "kv/raised", { body, headers })), 75_000);
+    await system.pass(5000);
+  }
+}
+
 /** Several changes of keys, and sometimes a fault. */
 function drawPlot(random: Random): Plot {
   return Array.from({ length: 4 + random.below(8) }, () => drawStep(random, random.chance(0.1) ? "fault" : "change"));
@@ -127,6 +137,7 @@ export async function upgrade(
     system.heal();
     await system.until(() => system.record.every(({ open }) => !open), 75_000);
     await system.pass(15_000);
+    if (raisesFormat) await writeTwice(system, random);
     await checkPromises(system);
     const isRaised = ids.every((id) => system.deployment.object(id).sql.exec(converted).toArray().length > 0);
     if (isRaised !== raisesFormat) throw new Error("the group does not have the format that its setting allows");
