@@ -210,6 +210,15 @@ const changedIn090: readonly Difference[] = [
     },
     step: "repeating it without a state gets `not_confirmed`",
   },
+  {
+    failure: /^test\/api\/open-streams\S+ > a watch counts as long as its request runs/,
+    corrects: {
+      input: "a watch whose response is not read for two minutes",
+      gave: "a stream that stayed open for good",
+      wrongBecause: "a reader that had left unnoticed kept its group active and billed",
+    },
+    step: "A stream whose reader takes nothing for two minutes now ends",
+  },
 ];
 
 export const differences: Differences = {
