@@ -48,6 +48,10 @@ import { callNode, fetchNode, noMemory, shareOfAnswer, whileArriving, withShare 
 const maxWaitMs = 5;
 /** A request without a response after this time no longer delays other calls: its client may have disconnected. */
 const maxBusyMs = 100;
+/** A call that follows a request so soon is probably one of a burst. */
+const burstMs = 1;
+/** With this many calls within `maxBusyMs`, waiting saves at least a third of a lane's requests. */
+const minCrowd = 10;
 /** Larger calls go alone: the cost of a request hardly counts for them. */
 const maxBundledBytes = 64 * 1024;
 /**
@@ -72,6 +76,8 @@ export interface WaitingCall {
 interface Lane {
   /** The last request that was sent, until its response arrives. */
   latest: { readonly sentAtMs: number } | null;
+  /** When the last `minCrowd` calls began, the oldest first. */
+  readonly arrivalsMs: number[];
   waiting: WaitingCall[];
   /** The caller that will send the waiting calls, and the function that wakes it. */
   sender: { readonly sinceMs: number; readonly wake: () => void } | null;
@@ -79,7 +85,8 @@ interface Lane {
 
 /**
  * Each request costs the leader's object about as much as a write does, and an object takes only about 1,000 requests a
- * second. So a single call is sent at once. While it is in flight, further calls queue up, and are then sent together.
+ * second. So a single call is sent at once. While it is in flight, further calls queue up, and are then sent together. If no
+ * others are likely to come, a call does not wait. It still goes as a bundle, whose early response frees one of its request's six calls.
  *
  * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
  * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
@@ -98,12 +105,16 @@ export class CallBundler {
     if (!isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
+    const nowMs = Date.now();
     const lane = this.lanes.ensure(`${call.path} ${member.id} ${call.machine}`, () => ({
       latest: null,
+      // The calls that have waited for the search for this node follow together. So a new lane starts as a busy one.
+      arrivalsMs: Array<number>(minCrowd).fill(nowMs),
       waiting: [],
       sender: null,
     }));
-    const nowMs = Date.now();
+    lane.arrivalsMs.shift();
+    lane.arrivalsMs.push(nowMs);
     const busyMs = callerOf(call).isNode ? maxAttemptMs : maxBusyMs;
     const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < busyMs;
     // The response to a bundle begins before the commit, which frees the slot of a node.
@@ -134,14 +145,14 @@ export class CallBundler {
     }
   }
 
-  /** Waits for the response to the previous request, and then sends all waiting calls. */
+  /** Gives further calls time to join, at most until the response to the previous request, and then sends all waiting calls. */
   private async sendWaiting(lane: Lane, member: MemberSpecification, call: NodeCall): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const own = { sinceMs: Date.now(), wake: resolve };
     lane.sender = own;
     if (callerOf(call).isNode) {
       if (lane.latest !== null) await awaitUpTo(promise, maxAttemptMs);
-    } else {
+    } else if (expectsMoreCalls(lane, own.sinceMs)) {
       await awaitUpTo(promise, maxWaitMs);
       // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
       // and read their bodies in the next.
@@ -165,6 +176,12 @@ export class CallBundler {
     const forOthers = isOfSender(unanswered) ? { ...unreachable, isOfSender: true } : unanswered;
     for (const one of calls) one.settle(one.call === call ? unanswered : forOthers);
   }
+}
+
+/** Whether a burst of calls has just begun, or the lane has a high rate. Otherwise a call would usually wait in vain. */
+function expectsMoreCalls({ latest, arrivalsMs }: Lane, nowMs: number): boolean {
+  if (latest !== null && nowMs - latest.sentAtMs <= burstMs) return true;
+  return nowMs - (arrivalsMs[0] ?? nowMs) < maxBusyMs;
 }
 
 function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { answer: Promise<CallResult> } {

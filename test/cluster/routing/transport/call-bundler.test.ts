@@ -10,6 +10,7 @@ import { platformError } from "../../../../src/emulator/network/rules.ts";
 import { maxBatchBytes } from "../../../../src/protocol/batch.ts";
 import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../../src/protocol/bundle.ts";
 import { internalHeader, internalPath, type CallOutcome } from "../../../../src/protocol/calls.ts";
+import { Random } from "../../../sim/random.ts";
 import type { FakeGroup } from "../../fake-group.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 import { type Call, exceptStatus, faults } from "../../faults.ts";
@@ -160,6 +161,50 @@ describe("calls to the same leader", () => {
     expect(requests).toEqual(["b"]);
     await elapse(hanging);
   });
+});
+
+describe.each([1, 2, 3])("writes at random times (seed %i)", (seed) => {
+  const count = 100;
+
+  /** Starts the writes after the isolate has found the leader and paused. Returns the duration of each. */
+  async function writeWithGaps(leastMs: number, mostMs: number, send = write): Promise<number[]> {
+    const random = new Random(seed);
+    await elapse(send("first").then(() => pause(200)));
+    requests = [];
+    const timed = async (startsInMs: number): Promise<number> => {
+      await pause(startsInMs);
+      const sinceMs = Date.now();
+      expect(await send("a")).toMatch(/^a!/);
+      return Date.now() - sinceMs;
+    };
+    let atMs = 0;
+    const starts = Array.from({ length: count }, () => (atMs += Math.round(random.between(leastMs, mostMs))));
+    return (await elapse(Promise.all(starts.map(timed)))).value;
+  }
+
+  test("do not wait for each other below 100 a second, although earlier ones are under way", async () => {
+    expect(new Set(await writeWithGaps(12, 30))).toEqual(new Set([20]));
+  });
+
+  test("share their requests at 500 a second, once the first ten have shown that rate", async () => {
+    await writeWithGaps(0, 4);
+    const later = requests.slice(10).map((commands) => commands.split(" ").length);
+    expect(later.reduce((sum, calls) => sum + calls) / later.length).toBeGreaterThan(1.5);
+  });
+
+  test("of a node wait for its previous request, also below 100 a second", async () => {
+    const target = { ...nodes.target(), keepAlive: () => {}, hasFewCalls: true };
+    const served = answer;
+    answer = (call) => pause(80).then(() => served(call));
+    await writeWithGaps(12, 30, async (command) => text((await client.propose(target, bytes(command), false)).body));
+    expect(requests.length).toBeLessThan(count / 4);
+  });
+});
+
+test("a burst after a pause of its isolate takes two requests", async () => {
+  await elapse(write("first").then(() => pause(200)));
+  await elapse(Promise.all(["a", "b", "c", "d"].map((command) => write(command))));
+  expect(requests).toEqual(["first", "a", "b c d"]);
 });
 
 describe("each call of a bundle", () => {
