@@ -70,8 +70,9 @@ export function eventStreamResponse(
     try {
       while (!end.signal.aborted) await events.next().then(send);
       // A client that is still there has taken the events that waited.
-      if (isGivenUp)
+      if (isGivenUp) {
         throw new ApiError("unavailable", "The client has read nothing for two minutes. Resume the stream.");
+      }
     } catch (error) {
       await send(failure(error));
     }

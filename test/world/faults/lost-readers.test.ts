@@ -24,7 +24,8 @@ function siteOf(seed: number): Site {
 }
 
 /** The client never closes this socket. `vanish` ends its pings, of which an object only learns the time. */
-async function openSocket(world: World, path: string, isPinging = true) {
+async function openSocket(world: World, path: string, pings = true) {
+  let isPinging = pings;
   const socket = await new User(world, "eu").client.openSocket(path);
   const closes: number[] = [];
   socket.addEventListener("close", ({ code }) => void closes.push(code));
