@@ -105,9 +105,8 @@ function originOf(handle: NodeHandle | undefined): string {
 async function withProcesses<Result>(work: (processes: Processes) => Promise<Result>): Promise<Result> {
   const folder = newFolder();
   const reaper = new Reaper(folder);
-  for (const name of ["process-worker", "plain-object"]) {
-    writeFileSync(join(folder, `${name}.mjs`), await bundleWorker(`scripts/bench/${name}.ts`));
-  }
+  writeFileSync(join(folder, "process-worker.mjs"), await bundleWorker("scripts/bench/process-worker.ts"));
+  writeFileSync(join(folder, "plain-object.mjs"), await bundleWorker("scripts/bench/plain-object.ts"));
   await stopBundler();
   const handleOf = (node: string): NodeHandle => {
     mkdirSync(join(folder, node));

@@ -31,9 +31,12 @@ export async function awaitOrThrow<Result>(
   durationMs: number,
   giveUp: () => Error,
 ): Promise<Result> {
-  const { promise: late, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(giveUp()), durationMs);
-  return await Promise.race([late, work]).finally(() => clearTimeout(timer));
+  const ended = await awaitUpTo(
+    work.then((result) => ({ result })),
+    durationMs,
+  );
+  if (ended === undefined) throw giveUp();
+  return ended.result;
 }
 
 /**

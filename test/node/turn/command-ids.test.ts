@@ -10,7 +10,7 @@ const [own, other] = [numbered(1), numbered(2)];
 
 /** A log from index 11 on, which returns one entry at a time. */
 function logOf(commands: readonly Uint8Array[]): Raft["log"] {
-  const read = (index: number) => [{ index, data: commands[index - 11] }];
+  const read = (index: number) => [{ index, kind: "command", data: commands[index - 11] }];
   return { firstIndex: 11, lastIndex: 10 + commands.length, read } as unknown as Raft["log"];
 }
 

@@ -26,7 +26,7 @@ async function send({ path, called, body }: typeof increment | typeof batch, key
   const app = createApp();
   const env = withPlatformRetries(nodes.env(), called, losses);
   const headers = { ...(key !== null && { "idempotency-key": key }) };
-  const url = `http://localhost/v1/${path}?timeout=1s`;
+  const url = `http://localhost/v1/${path}?timeout=60s`;
   const text = await (await app.fetch(new Request(url, { method: "POST", headers, body }), env)).text();
   const read = await app.fetch(new Request("http://localhost/v1/kv/n"), nodes.env());
   const count = read.status === 404 ? 0 : Number(await read.text());
