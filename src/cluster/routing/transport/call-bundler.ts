@@ -48,10 +48,8 @@ import { callNode, fetchNode, noMemory, shareOfAnswer, whileArriving, withShare 
 const maxWaitMs = 5;
 /** A request without a response after this time no longer delays other calls: its client may have disconnected. */
 const maxBusyMs = 100;
-/** A call that follows a request so soon is probably one of a burst. */
-const burstMs = 1;
-/** With this many calls within `maxBusyMs`, waiting saves at least a third of a lane's requests. */
-const minCrowd = 10;
+/** With this many calls within `maxBusyMs`, waiting saves enough of a lane's requests to be worth its time. */
+const minCrowd = 8;
 /** Larger calls go alone: the cost of a request hardly counts for them. */
 const maxBundledBytes = 64 * 1024;
 /**
@@ -178,9 +176,12 @@ export class CallBundler {
   }
 }
 
-/** Whether a burst of calls has just begun, or the lane has a high rate. Otherwise a call would usually wait in vain. */
+/**
+ * Whether a burst of calls has just begun, or the lane has a high rate. Otherwise a call would usually wait in vain.
+ * If the leader hangs, each request of a burst holds one of its sender's six calls, so a burst is always gathered.
+ */
 function expectsMoreCalls({ latest, arrivalsMs }: Lane, nowMs: number): boolean {
-  if (latest !== null && nowMs - latest.sentAtMs <= burstMs) return true;
+  if (latest !== null && nowMs - latest.sentAtMs <= maxWaitMs) return true;
   return nowMs - (arrivalsMs[0] ?? nowMs) < maxBusyMs;
 }
 

@@ -201,6 +201,12 @@ describe.each([1, 2, 3])("writes at random times (seed %i)", (seed) => {
   });
 });
 
+test("the calls of a burst share requests also if they begin 2 ms apart", async () => {
+  await elapse(write("first").then(() => pause(200)));
+  await elapse(Promise.all(["a", "b", "c", "d"].map((command, at) => pause(2 * at).then(() => write(command)))));
+  expect(requests).toEqual(["first", "a", "b c d"]);
+});
+
 test("a burst after a pause of its isolate takes two requests", async () => {
   await elapse(write("first").then(() => pause(200)));
   await elapse(Promise.all(["a", "b", "c", "d"].map((command) => write(command))));
