@@ -174,9 +174,8 @@ export interface StateMachine extends StateMachineHooks {
    *
    * @param whenFull only given while a storage is full. If the command would enlarge the state, return one that frees space
    * @param rules by which the command will be applied (`StateMachine.rules`)
-   * @param isNearlyShort whether the group's fullest member uses over 70% of its limit. Work that is optional should then add no data
    */
-  timerCommand?(whenFull?: LeaderView, rules?: number, isNearlyShort?: boolean): Uint8Array;
+  timerCommand?(whenFull?: LeaderView, rules?: number): Uint8Array;
 
   /**
    * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an

@@ -151,7 +151,7 @@ export class CapacityKeeper {
     return this.fullMember(0) === undefined ? undefined : this.host.view();
   }
 
-  /** The last argument of `StateMachine.timerCommand`. */
+  /** The last argument of the store's `timerCommand`. */
   isNearlyShort(): boolean {
     if (this.usedShare() >= farFromShortAt) this.host.refreshSize();
     return this.usedShare() > nearlyShortAt;

@@ -3,7 +3,7 @@
  * due.
  */
 
-import type { StateMachine } from "../../state-machine.ts";
+import type { LeaderView, StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { heldPollMs, type Preparation } from "./preparation.ts";
@@ -17,6 +17,11 @@ import { proposeEntries } from "./proposals.ts";
 const pauseMs = 10;
 /** A pause that ends later than this was too short, and is repeated for up to a heartbeat. */
 const lateMs = 5;
+
+/** The store's `timerCommand` has a parameter that `StateMachine` does not declare. */
+interface WithSpaceWarning {
+  timerCommand?(whenFull?: LeaderView, rules?: number, isNearlyShort?: boolean): Uint8Array;
+}
 
 export class StateMachineTimerSource {
   private readonly raft: Raft;
@@ -91,7 +96,8 @@ export class StateMachineTimerSource {
       return;
     }
     const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
-    const command = machine.timerCommand?.(capacity.whenFull(), rules, capacity.isNearlyShort());
+    const timed: WithSpaceWarning = machine;
+    const command = timed.timerCommand?.(capacity.whenFull(), rules, capacity.isNearlyShort());
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor("timer", [command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

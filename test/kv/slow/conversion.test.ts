@@ -138,7 +138,9 @@ test("a store that is short of space keeps its deleted keys where they are, unti
   store.rules = liveRules;
   const { revision } = store.run(txn([put("a", "")]));
   for (let steps = 1; store.machine.nextTimerMs() !== null; steps += 1) {
-    store.run(decodeCommand(store.machine.timerCommand(undefined, 0, steps === 4))!.body);
+    const machine: { timerCommand(whenFull: undefined, rules: number, isNearlyShort: boolean): Uint8Array } =
+      store.machine;
+    store.run(decodeCommand(machine.timerCommand(undefined, 0, steps === 4))!.body);
     store.restart();
   }
   expect([unmoved(store), store.rows("kv_deleted")]).toEqual([170, 30]);
