@@ -189,6 +189,10 @@ const changedIn080: readonly Difference[] = [
 
 const changedIn090: readonly Difference[] = [
   {
+    failure: /^test\/start\S+ > a Worker that uses only the binding .*…\(1\) \] to deeply equal .*…\(2\)/,
+    unpromised: "the path of jose among a bundle's inputs, which differs here because `node_modules` is a link",
+  },
+  {
     failure: /^test\/\S+\/(?:later-turns|object-backups)\S+ > .*There is no method #(?:import|residence)/,
     unpromised: "that a stub runs the library's internal commands, with which these tests set up a move",
   },

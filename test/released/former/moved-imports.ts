@@ -41,6 +41,8 @@ export function followMoves(file: string, text: string, source: Source): string 
     /^(import|export) \{([^}]*)\} from "((?:\.\.\/)+src\/[^"]+)";/gm,
     (statement, keyword: string, list: string, specifier: string) => {
       const path = join(folder, specifier);
+      // A test may hold a program as text, and write it to another folder. Its imports are not relative to the test, so they stay.
+      if (!path.startsWith("src/")) return statement;
       const values = list.split(",").flatMap((item) => /^\s*(\w+)(?: as \w+)?\s*$/.exec(item)?.[0].trim() ?? []);
       const homes = values.map((item) => homeOf(item.replace(/ as .*/, ""), path, source));
       if (source.exports.has(path) && homes.every((home) => home === path)) return statement;
