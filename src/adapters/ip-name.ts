@@ -5,7 +5,12 @@
  * the first 64 bits of an IPv6 address, because a client chooses the other bits freely. A port is ignored. All missing or
  * invalid addresses share the name `unknown`.
  *
- * @example ipName("2001:DB8:0:1::5") // "2001:db8:0:1::/64"
+ * @example
+ * ```ts
+ * import { ipName } from "durable-raft/hono";
+ *
+ * console.log(ipName("2001:DB8:0:1::5")); // 2001:db8:0:1::/64
+ * ```
  */
 export function ipName(address: string | null | undefined): string {
   const text = (address ?? "").trim();

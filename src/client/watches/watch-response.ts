@@ -14,7 +14,7 @@ import type { Change, ClientEntry } from "../base/types.ts";
 
 type Message<Value> = InitialMessage<Change<ClientEntry> | CollectionChange<Value>>;
 
-/** @inline */
+/** The parts of a `Request` that `watchResponse` reads, so that a framework's own request type fits too. */
 type BrowserRequest = Pick<Request, "method" | "headers" | "signal">;
 
 /** The options of a watch, except those of its start, which is always the current entries. */
