@@ -116,13 +116,6 @@ export function onlyReads({ success, failure }: TxnOperation): boolean {
   return [...success, ...failure].every(reads);
 }
 
-/** Whether a transaction has an increment with limits, on any path. */
-export function hasLimits({ success, failure }: TxnOperation): boolean {
-  const isLimited = (operation: Operation): boolean =>
-    operation.kind === "txn" ? hasLimits(operation) : operation.kind === "increment" && operation.limits !== undefined;
-  return [...success, ...failure].some(isLimited);
-}
-
 /** Whether a transaction puts or compares a value that only `exactRules` allow. */
 export function hasLargeValue({ compares, success, failure }: TxnOperation): boolean {
   const isLarge = (operation: Operation): boolean =>
