@@ -189,6 +189,11 @@ const changedIn080: readonly Difference[] = [
 
 const changedIn090: readonly Difference[] = [
   {
+    failure:
+      /^test\/cli\/modes\S+ > .* reports each option that its mode does not declare: .* expected '--\S+ accepted'/,
+    unpromised: "that the internal table `modes` repeats the options of a command with one mode",
+  },
+  {
     failure: /^test\/start\S+ > a Worker that uses only the binding .*…\(1\) \] to deeply equal .*…\(2\)/,
     unpromised: "the path of jose among a bundle's inputs, which differs here because `node_modules` is a link",
   },
