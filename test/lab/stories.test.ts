@@ -45,6 +45,11 @@ test("a leader that was replaced answers no read, and its client gets the new va
   expect(reads.map(({ state, answer }) => `${state} ${answer}`)).toEqual(["done 5", "failed null", "done 8"]);
 });
 
+test("a caption that compares the terms of last entries names the log, because the node shows another term", () => {
+  const captions = stories.flatMap(({ steps }) => steps.map(({ caption }) => caption));
+  expect(captions.filter((caption) => /(?<!log of )S\d ends with/.test(caption))).toEqual([]);
+});
+
 test("each rule that can be broken has one story", () => {
   expect(stories.flatMap(({ rule }) => rule ?? []).sort()).toEqual(Object.keys(brokenRules).sort());
 });
