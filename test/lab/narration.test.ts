@@ -151,6 +151,18 @@ describe("a hint shows the harm of its rule", () => {
     }
   });
 
+  test("forget-vote says that pre-vote hides the harm, and its steps do no harm in 20 games with pre-vote", () => {
+    expect(hints["forget-vote"]).toContain("Pre-vote hides a forgotten vote");
+    const [, , follow] = recipes.find(([rule]) => rule === "forget-vote")!;
+    for (let seed = 1; seed <= 20; seed += 1) {
+      const started = game(seed % 2 === 0 ? 3 : 5, seed);
+      started.act("break-rule forget-vote");
+      follow({ ...started, act: (...commands) => started.act(...commands.filter((one) => one !== "pre-vote off")) });
+      started.wait(30_000);
+      expect({ seed, violations: started.run.violations }).toEqual({ seed, violations: [] });
+    }
+  });
+
   test("count-replicas names the story that loses a write without it", () => {
     const { id, steps } = stories.find(({ title }) => title.includes(/“(.*)”/.exec(hints["count-replicas"])![1]!))!;
     const { group, violations } = new Run(stories, { ...startOf(id), isBroken: true, step: steps.length - 1 });

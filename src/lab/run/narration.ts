@@ -87,7 +87,7 @@ export const hints: Readonly<Record<BrokenRule, string>> = {
   "outdated-log":
     "Switch pre-vote and check-quorum off. Cut a follower from all, write at the leader, and wait for the commit. Pause, crash the leader, heal all links, time that follower out, and play.",
   "forget-vote":
-    "Switch pre-vote and check-quorum off. Pause, and time out two followers. Deliver the request of one to the leader, crash and restart that voter, and play.",
+    "Pre-vote hides a forgotten vote, because it seldom lets two candidates run in one term. So switch pre-vote and check-quorum off. Pause, and time out two followers. Deliver the request of one to the leader, crash and restart that voter, and play.",
   "local-read":
     "Switch check-quorum off. Cut the leader from all, and wait for a second leader. Write there, wait for the commit, and read at the first leader.",
 };
