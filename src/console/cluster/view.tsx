@@ -59,22 +59,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
     <>
       <Problem error={error} retry={reload} />
       <div class="situation">
-        {state.quiescent ? (
-          <section class="asleep">
-            <h1>This group is idle.</h1>
-            <p>
-              It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next
-              request wakes it within two round trips. What you see here is what the nodes last knew.
-            </p>
-            <LeaderChange state={state} />
-            <Button kind="main" onClick={wake}>
-              Wake it
-            </Button>
-            <Findings findings={state.health?.findings} replace={replace} />
-          </section>
-        ) : (
-          <Summary state={state} replace={replace} />
-        )}
+        <Summary state={state} replace={replace} wake={wake} />
         <RegionMap nodes={state.nodes} leader={state.leader} />
       </div>
       {!state.quiescent && hasMetrics && <Charts rates={rates} />}
@@ -95,25 +80,50 @@ function LeaderChange({ state: { leader_change: change } }: { readonly state: Gr
   );
 }
 
-function Summary({
-  state,
-  replace,
-}: {
+interface SummaryOptions {
   readonly state: GroupState;
   readonly replace: ((id: string) => void) | null;
-}): VNode | null {
-  const { leader, term, commit_index: committed } = state;
+  readonly wake: () => Promise<void>;
+}
+
+function Summary({ state, replace, wake }: SummaryOptions): VNode | null {
+  const { health, quiescent, term, commit_index: committed } = state;
+  const trouble = troubleOf(state);
   return (
-    <section class="summary" aria-live="polite">
-      <h1>{leader === null ? "No leader" : `${leader} leads`}</h1>
-      <p class="muted">
-        term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
-      </p>
+    <section class={quiescent ? "asleep" : "summary"} aria-live="polite">
+      <h1>{trouble ?? activityOf(state)}</h1>
+      <Findings findings={health?.findings} replace={replace} />
+      {trouble !== null && <h2>{activityOf(state)}</h2>}
+      {quiescent ? (
+        <p>
+          It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next request
+          wakes it within two round trips. What you see here is what the nodes last knew.
+        </p>
+      ) : (
+        <p class="muted">
+          term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
+        </p>
+      )}
       <LeaderChange state={state} />
-      {state.health?.level === "ok" && <p class="notice good">{state.health.summary}</p>}
-      <Findings findings={state.health?.findings} replace={replace} />
+      {!quiescent && health?.level === "ok" && <p class="notice good">{health.summary}</p>}
+      {quiescent && (
+        <Button kind="main" onClick={wake}>
+          Wake it
+        </Button>
+      )}
     </section>
   );
+}
+
+/** Returns the heading of a group that has a problem, and null for a healthy group. */
+function troubleOf({ health }: GroupState): string | null {
+  if (health === undefined || health.level === "ok") return null;
+  return health.available ? "This group needs attention" : "This group is unavailable";
+}
+
+function activityOf({ quiescent, leader }: GroupState): string {
+  if (quiescent) return "This group is idle";
+  return leader === null ? "No leader" : `${leader} leads`;
 }
 
 export function Nodes({

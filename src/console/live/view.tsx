@@ -248,8 +248,7 @@ function Legend(): VNode | null {
     <ul class="legend">
       <li class="heartbeat">heartbeat</li>
       <li class="entries">entries</li>
-      <li class="vote">request for a vote</li>
-      <li class="granted">vote</li>
+      <li class="vote">votes</li>
     </ul>
   );
 }

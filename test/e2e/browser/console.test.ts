@@ -514,6 +514,51 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test.each([
+    { quiescent: true, stopped: ["n3"], heading: "This group needs attention" },
+    { quiescent: false, stopped: ["n3"], heading: "This group needs attention" },
+    { quiescent: true, stopped: ["n2", "n3"], heading: "This group is unavailable" },
+  ])("opens Cluster with the problem if $stopped are down and idle is $quiescent", async (given) => {
+    const { quiescent, stopped, heading } = given;
+    const group = `troubled-${stopped.length}-${quiescent}`;
+    await fetch(new URL(`/v1/groups/${group}/kv/key`, cluster.url), { method: "PUT", body: "1" });
+    for (const node of stopped) {
+      const body = JSON.stringify({ fault: "stopped" });
+      await fetch(new URL(`/_durable-raft/nodes/${group}/${node}`, cluster.url), { method: "POST", body });
+    }
+    const state = (await (await fetch(new URL(`/v1/groups/${group}/cluster`, cluster.url))).json()) as object;
+    const page = await open("#/groups");
+    await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, quiescent } }));
+    await page.evaluate(`location.hash = "#/cluster?group=${group}"`);
+    const parts = page.locator(".situation > section:first-child > *");
+    await expect
+      .poll(async () => (await parts.allInnerTexts()).slice(0, 2), patience)
+      .toEqual([heading, expect.stringContaining("n3")]);
+    expect(await page.getByRole("button", { name: "Wake it" }).count()).toBe(quiescent ? 1 : 0);
+    await page.close();
+  });
+
+  test.each(["light", "dark"] as const)("gives votes and entries the laboratory's %s colours", async (colorScheme) => {
+    const live = await open("#/live", { colorScheme });
+    await live.locator(".legend").waitFor();
+    // A message is on the page for half a second, so this adds one of each kind that stays.
+    const colours = await live.evaluate(`["vote", "granted", "entries"].map((kind) => {
+      const dot = document.createElementNS("http://www.w3.org/2000/svg", "circle");
+      dot.setAttribute("class", "message " + kind);
+      return getComputedStyle(document.querySelector("svg.scene").appendChild(dot)).fill;
+    })`);
+    const legend = await live.evaluate(`[".vote", ".entries"].map((kind) =>
+      getComputedStyle(document.querySelector(".legend " + kind), "::before").backgroundColor)`);
+    await live.close();
+    const lab = await open("console/lab/#story=election", { colorScheme });
+    await lab.locator(".legend").waitFor();
+    const [votes, entries] = await lab.evaluate<string[]>(
+      '[".of-vote", ".of-log"].map((kind) => getComputedStyle(document.querySelector(".legend " + kind)).color)',
+    );
+    expect({ colours, legend }).toEqual({ colours: [votes, votes, entries], legend: [votes, entries] });
+    await lab.close();
+  });
+
   test("keeps the buttons of a node on one line, and shows no round trip until it is known", async () => {
     const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as { nodes: object[] };
     const nodes = state.nodes.map((node) => ({ ...node, version: "0.1.0+667384c9", round_trip_ms: 0 }));
