@@ -45,7 +45,7 @@ async function keyOf(prefix: string, name: string): Promise<string> {
  * Returns a secondary storage for Better Auth. If a user signs in twice at the same moment, `listSessions` may miss
  * one session, because Better Auth overwrites its list of sessions without a check.
  *
- * @param prefix begins all keys in the store
+ * @param options `prefix` begins all keys in the store. Default: `auth/`
  */
 export function raftStorage(raft: AuthStore, options: { readonly prefix?: string } = {}): AuthStorage {
   const { prefix = "auth/" } = checked(options, ["prefix"]);

@@ -90,6 +90,7 @@ class Namespace {
   }
 }
 
+/** Returns a driver for `createStorage` of unstorage. It is also the default export. See docs/build/adapters.md. */
 export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
   const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
