@@ -2,16 +2,14 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { internalHeader, internalOrigin, internalPath } from "../../src/protocol/calls.ts";
-import { readClusterStatus } from "../../src/local/cluster-status.ts";
 import { generateMembers } from "../lib/deployment.ts";
 import type { LocalCluster } from "../lib/local-cluster.ts";
 import { type Arena, withArena } from "./contestants.ts";
 import { sendAll } from "./load.ts";
-import { PeakMemory, workerdBytes } from "./memory.ts";
 import { batch } from "./requests.ts";
 import { SteadyWriters } from "./writers.ts";
 
-export interface JoinOptions {
+interface JoinOptions {
   /** The number of keys in the group. */
   readonly keys: number;
   readonly valueBytes: number;
@@ -24,11 +22,7 @@ export interface JoinOptions {
 export interface JoinFigures {
   readonly streamBytes: number;
   readonly streamMs: number;
-  /** From the request to add the node to the first byte, and from the last byte until it was level with the leader. */
-  readonly beforeStreamMs: number;
-  readonly afterStreamMs: number;
-  readonly writesPerSecond: { readonly before: number; readonly during: number; readonly after: number };
-  readonly memoryBytes: { readonly before: number; readonly peak: number };
+  readonly writesPerSecond: { readonly before: number; readonly during: number };
 }
 
 const mebibyte = 1024 * 1024;
@@ -48,29 +42,15 @@ async function measure({ raft, cluster }: Arena, options: JoinOptions): Promise<
   const { keys, valueBytes } = options;
   const request = batch(batchPuts, valueBytes, keys);
   await sendAll({ origin: raft.origin, connections: loadConnections, request }, Math.ceil(keys / batchPuts));
-  const loadedBytes = workerdBytes();
   const writers = new SteadyWriters(raft, options);
   await sleep(3000);
-  const memory = new PeakMemory();
   const startedAtMs = performance.now();
   const before = writers.rate(startedAtMs - 2000, startedAtMs);
   await addLearner(raft.origin);
   const stream = await untilInstalled(cluster, startedAtMs);
   const during = writers.rate(startedAtMs, stream.endMs);
-  const caughtUpMs = await untilCaughtUp(cluster);
-  const peak = memory.stop();
-  await sleep(2000);
-  const now = performance.now();
-  const after = writers.rate(now - 2000, now);
   await writers.stop();
-  return {
-    streamBytes: stream.bytes,
-    streamMs: stream.endMs - stream.beginMs,
-    beforeStreamMs: stream.beginMs - startedAtMs,
-    afterStreamMs: caughtUpMs - stream.endMs,
-    writesPerSecond: { before, during, after },
-    memoryBytes: { before: loadedBytes, peak },
-  };
+  return { streamBytes: stream.bytes, streamMs: stream.endMs - stream.beginMs, writesPerSecond: { before, during } };
 }
 
 async function addLearner(origin: string): Promise<void> {
@@ -111,15 +91,4 @@ function metric(text: string, start: string): number {
   const [name = "", label = ""] = start.split("{");
   const line = text.split("\n").find((each) => each.startsWith(`${name}{`) && each.includes(label));
   return line === undefined ? 0 : Number(line.slice(line.lastIndexOf(" ") + 1));
-}
-
-/** Waits until the new node has applied almost all that is committed. Returns when. */
-async function untilCaughtUp(cluster: LocalCluster): Promise<number> {
-  for (;;) {
-    const { nodes } = await readClusterStatus(cluster.url);
-    const committed = Math.max(...nodes.map(({ log: indexes }) => indexes?.commit_index ?? 0));
-    const applied = nodes.find(({ id }) => id === newcomer)?.log?.applied_index ?? 0;
-    if (committed - applied < 200) return performance.now();
-    await sleep(20);
-  }
 }
