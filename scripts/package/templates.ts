@@ -48,6 +48,8 @@ async function tryStore(project: Project): Promise<void> {
   await expectText(url, "/v1/kv/key", "unauthorized");
   await expectText(url, "/v1/kv/key", "revision", { method: "PUT", headers, body: "value" });
   await expectText(url, "/v1/kv/key", "value", { headers });
+  await project.run(`npx raftctl put greeting hello --url ${url.origin} --token secret`);
+  await expectText(url, "/greeting", '{"greeting":"hello"}');
   await expectText(url, "/", "app.js", { headers: { accept: "text/html" } });
   await expectText(url, "/live/cron", "has run", { method: "POST", headers });
 }

@@ -5,7 +5,8 @@ import { after, test } from "node:test";
 import { live } from "durable-raft/live";
 import { startCluster } from "durable-raft/testing";
 
-const cluster = await startCluster();
+// The cluster requires an API_TOKEN, as a deployment does. Only `cluster.fetch` adds it to a request.
+const cluster = await startCluster({ token: "only-for-this-test" });
 after(() => cluster.stop());
 
 test("a page's note survives the crash of the leader", async () => {
@@ -13,6 +14,6 @@ test("a page's note survives the crash of the leader", async () => {
   await page.send({ add: "Buy milk" });
   page.close();
   await cluster.stopLeader({ group: "everybody" });
-  const notes = await (await cluster.fetch("/notes")).json();
+  const notes = await (await fetch(new URL("/notes", cluster.url))).json();
   assert.deepEqual(notes, [{ id: 1, text: "Buy milk" }]);
 });
