@@ -138,6 +138,22 @@ async function converted(kv: KVNamespace): Promise<unknown> {
   return [await Promise.all(read.map(shown)), await kv.get(url), await metadataAfter(kv, [new Price(), bare, price])];
 }
 
+/** Passes each of those arguments to the binding itself. */
+async function unconverted(kv: KVNamespace): Promise<unknown> {
+  const price = {
+    cents: 999,
+    toJSON(this: { cents: number } | undefined): unknown {
+      return { cents: this?.cents ?? "unknown" };
+    },
+  };
+  return {
+    instance: await outcomeOf(() => metadataAfter(kv, { price: new Price() })),
+    bare: await outcomeOf(() => metadataAfter(kv, Object.create(null))),
+    url: await outcomeOf(() => kv.get(new URL("https://example.com/a") as never)),
+    toJson: await outcomeOf(() => metadataAfter(kv, price)),
+  };
+}
+
 async function metadataAfter(kv: KVNamespace, metadata: unknown): Promise<unknown> {
   await kv.put("described", "", { metadata });
   return (await kv.getWithMetadata("described")).metadata;
@@ -152,6 +168,7 @@ export default {
     if (pathname === "/converted") {
       return Response.json([await converted(env.WORKERS_KV), await converted(kvNamespace(env.RAFT_KV))]);
     }
+    if (pathname === "/unconverted") return Response.json(await unconverted(env.RAFT_KV));
     if (pathname === "/moved") {
       return Response.json([
         (await env.MOVED_KV.list()).keys,

@@ -1,6 +1,6 @@
 /** Tests that a Worker written for Workers KV gets the same values and errors from this project. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -97,6 +97,17 @@ test("kvNamespace converts the arguments that RPC cannot send", async () => {
   const [workers, raft] = (await (await fetch(new URL("/converted", consumer))).json()) as unknown[][];
   expect(raft).toEqual(workers);
   expect(raft?.at(-1)).toEqual([{ cents: 999 }, { a: 1 }, 9.99]);
+});
+
+test("without kvNamespace, the binding refuses the metadata and the keys that its page names", async () => {
+  const refused = { threw: "DataCloneError" };
+  expect(await (await fetch(new URL("/unconverted", consumer))).json()).toMatchObject({
+    instance: refused,
+    bare: refused,
+    url: refused,
+    toJson: { returned: { cents: "unknown" } },
+  });
+  expect(readFileSync("docs/build/workers-kv.md", "utf8")).toContain("`DataCloneError` if the metadata");
 });
 
 test.each(older)("a caller of $compatibilityDate works $name", async ({ name }) => {
