@@ -39,6 +39,17 @@ test("the README's latencies and prices are those of the reference", () => {
   expect(figures.filter((figure) => !reference.includes(figure))).toEqual([]);
 });
 
+test.each(["receipt", "wrapped class"])("each guide explains “%s” in the paragraph that first uses it", (term) => {
+  const guides = pages.filter((page) => /^docs\/(?:start|build|raft|replicate|operate)\//.test(page));
+  const unexplained = guides.filter((page) => {
+    const paragraphs = withoutBlocks(textOf(page)).split("\n\n");
+    const first = paragraphs.find((paragraph) => paragraph.toLowerCase().includes(term));
+    // A guide emphasizes a term where it defines it.
+    return first !== undefined && !first.includes(`_${term}_`) && !first.includes(`**${term}**`);
+  });
+  expect(unexplained).toEqual([]);
+});
+
 test("an index lists every page", () => {
   const listed = ["docs/README.md", "docs/internals/README.md"].flatMap((index) =>
     linksIn(textOf(index)).map((target) => posix.join(dirname(index), target.replace(/#.*/, ""))),
