@@ -4,7 +4,8 @@ import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { decodeCommand } from "../../../src/kv/command-codec.ts";
 import type { Command, CommandBody } from "../../../src/kv/model.ts";
-import { decisionRules, liveRules } from "../../../src/kv/rules.ts";
+import { rulesAllow } from "../../../src/kv/capabilities.ts";
+import { decisionRules, liveRules, newestRules } from "../../../src/kv/rules.ts";
 import { Usages } from "../../../src/kv/store/space/usage.ts";
 import { indexLimits, log, type LogStep, query } from "../store/arbitraries.ts";
 import { Expectations } from "../store/expectations.ts";
@@ -60,9 +61,12 @@ test("nodes agree with the reference and each other wherever the rules change, a
         const other = new TestStore({ ...limits, index: { ...merges, eraRows, deletedRows } });
         const exec = vi.spyOn(one.sql, "exec");
         const usage = { kind: "usage", prefixes: [bytes("a"), bytes("b")] } as const;
+        let isRaised = false;
         for (const [at, step] of steps.entries()) {
           const applied = expectations.next(step);
-          one.rules = other.rules = at < change % steps.length ? decisionRules : liveRules;
+          // The reference executes every command, so the rules change at the latest when a command needs it.
+          isRaised ||= at >= change % steps.length || !rulesAllow(decisionRules, applied.command);
+          one.rules = other.rules = isRaised ? newestRules : decisionRules;
           expect(other.apply([applied])).toEqual(one.apply([applied]));
           expect(other.machine.nextTimerMs()).toBe(one.machine.nextTimerMs());
           if (step.restart) other.restart();
