@@ -1,32 +1,34 @@
 /** Runs TypeDoc and its Markdown plugin on the package's entry points. */
 
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Application, type Reflection, TSConfigReader, type TypeDocOptions } from "typedoc";
+import {
+  Application,
+  type Context,
+  Converter,
+  type DeclarationReflection,
+  type ProjectReflection,
+  type Reflection,
+  type SignatureReflection,
+  TSConfigReader,
+  type TypeDocOptions,
+} from "typedoc";
 import { type MarkdownPageEvent, MarkdownTheme, type PluginOptions } from "typedoc-plugin-markdown";
+import ts from "typescript";
 import { arrange } from "./arrange.ts";
 import type { Outline } from "./outlines.ts";
-import { Page } from "./page.ts";
+import { Page, placesOf } from "./page.ts";
+import { addUnexportedTypes } from "./unexported.ts";
 
-export async function describeExports(
-  projectPath: string,
-  outlines: readonly Outline[],
-): Promise<Record<"name" | "title" | "source" | "body", string>[]> {
-  const pages = [];
-  for (const outline of outlines) {
-    const { name, title, entry } = outline;
-    const source = `the doc comments of the exports of \`${entry}\``;
-    pages.push({ name, title, source, body: await describe(projectPath, outline) });
-  }
-  return pages;
-}
+type Described = Record<"name" | "title" | "source" | "body", string>;
 
-async function describe(projectPath: string, outline: Outline): Promise<string> {
+/** One run reads all entry points, so that a page can link to the types of another one. */
+export async function describeExports(projectPath: string, outlines: readonly Outline[]): Promise<Described[]> {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-reference-"));
   const options: TypeDocOptions & PluginOptions = {
     plugin: [import.meta.resolve("typedoc-plugin-markdown")],
-    entryPoints: [join(projectPath, outline.entry).replaceAll("\\", "/")],
+    entryPoints: outlines.map(({ entry }) => join(projectPath, entry).replaceAll("\\", "/")),
     tsconfig: join(import.meta.dirname, "tsconfig.typedoc.json"),
     out: folder,
     router: "module",
@@ -34,6 +36,7 @@ async function describe(projectPath: string, outline: Outline): Promise<string> 
     readme: "none",
     sort: ["source-order"],
     expandObjects: true,
+    expandParameters: true,
     excludeExternals: true,
     excludeInternal: true,
     excludeProtected: false,
@@ -45,23 +48,71 @@ async function describe(projectPath: string, outline: Outline): Promise<string> 
   };
   try {
     const app = await Application.bootstrapWithPlugins(options, [new TSConfigReader()]);
+    app.converter.on(Converter.EVENT_CREATE_SIGNATURE, keepWrittenResult);
+    let modules: ReadonlyMap<Outline, DeclarationReflection> = new Map();
+    let unexported: readonly DeclarationReflection[] = [];
+    // The high priority runs it before TypeDoc's own plugins, which must see the comments of the added types.
+    app.converter.on(
+      Converter.EVENT_RESOLVE_BEGIN,
+      (context) => {
+        modules = modulesOf(context.project, outlines);
+        const detailed = [...modules].flatMap(([{ brief = [] }, { children = [] }]) =>
+          children.filter(({ name }) => !brief.includes(name)),
+        );
+        unexported = addUnexportedTypes(context, detailed);
+      },
+      1e9,
+    );
     const project = await app.convert();
-    if (project === undefined) throw new Error(`TypeDoc could not read ${outline.entry}.`);
-    const sections = arrange(project, outline);
+    if (project === undefined) throw new Error("TypeDoc could not read the entry points.");
+    const pages = arrange(modules, unexported);
+    const places = placesOf(pages);
+    let described: Described[] | undefined;
     app.renderer.defineTheme(
       "outlined",
       class extends MarkdownTheme {
+        // TypeDoc's own pages are of no use. Their event only provides the context in which comments are rendered.
         override render(event: MarkdownPageEvent<Reflection>): string {
-          return `${outline.introduction}\n\n${new Page(this.getRenderContext(event), sections).toString()}`;
+          described ??= pages.map((page) => ({
+            name: page.name,
+            title: page.title,
+            source: `doc comments and \`scripts/reference/examples/\``,
+            body: new Page(this.getRenderContext(event), page, pages, places).toString(),
+          }));
+          return "";
         }
       },
     );
     await app.generateOutputs(project);
-    if (app.logger.hasErrors() || app.logger.hasWarnings()) {
-      throw new Error(`TypeDoc has reported problems in ${outline.entry}.`);
+    if (described === undefined || app.logger.hasErrors() || app.logger.hasWarnings()) {
+      throw new Error("TypeDoc has reported problems.");
     }
-    return readFileSync(join(folder, "README.md"), "utf8");
+    return described;
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/**
+ * TypeDoc takes the result of a method from the compiler. In an object literal, that spells out the platform's types, and a
+ * tuple loses its `...`. In these two cases, the result is taken as the source has it.
+ */
+function keepWrittenResult(context: Context, signature: SignatureReflection, node?: ts.Node): void {
+  if (node === undefined || !(ts.isMethodSignature(node) || ts.isMethodDeclaration(node)) || !node.type) return;
+  if (ts.isTypeLiteralNode(node.parent) || node.type.getText().includes("[...")) {
+    signature.type = context.converter.convertType(context.withScope(signature), node.type);
+  }
+}
+
+/** Returns the module of each outline, without the exports that the outline omits. */
+function modulesOf(project: ProjectReflection, outlines: readonly Outline[]): Map<Outline, DeclarationReflection> {
+  return new Map(
+    outlines.map((outline) => {
+      const module = project.children?.find(({ sources }) => sources?.[0]?.fullFileName.endsWith(`/${outline.entry}`));
+      if (module === undefined) throw new Error(`TypeDoc could not read ${outline.entry}.`);
+      const omitted = module.children?.filter(({ name }) => outline.omitted?.includes(name)) ?? [];
+      for (const one of omitted) project.removeReflection(one);
+      return [outline, module];
+    }),
+  );
 }

@@ -1,96 +1,232 @@
 /** Orders the pages that TypeDoc writes, with the most used members first. */
 
 export interface Outline {
-  /** The page's file in docs/reference, without its extension. */
-  readonly name: string;
-  readonly title: string;
-  /** The module whose exports the page describes. */
+  /** The module whose exports the pages describe. */
   readonly entry: string;
-  readonly introduction: string;
+  /** The first page also lists the exports of the others. */
+  readonly pages: readonly [PageOutline, ...PageOutline[]];
   /** The classes whose members are listed under their own names. Other classes are followed by their members. */
-  readonly spread: readonly string[];
-  /**
-   * The names below each heading, separated by spaces. A type that no section names follows the first section that uses it.
-   * Any other export that is missing here stops the generator.
-   */
-  readonly sections: Readonly<Record<string, string>>;
+  readonly spread?: readonly string[];
   /** The exports of which only the comment is shown, because another page has their details or callers need none. */
   readonly brief?: readonly string[];
   /** The exports that applications don't use, or that another page describes. */
   readonly omitted?: readonly string[];
 }
 
+export interface PageOutline {
+  /** The page's file in docs/reference, and that of its examples in scripts/reference/examples, without the extension. */
+  readonly name: string;
+  readonly title: string;
+  readonly introduction: string;
+  /** Explains the names that the page's examples use without declaring them. */
+  readonly setup?: string;
+  /**
+   * The names below each heading, separated by spaces. A type that no section names follows the first section that uses it.
+   * Any other export that is missing here stops the generator.
+   */
+  readonly sections: Readonly<Record<string, string>>;
+}
+
+/** With this block first, the manual's tests run the `ts` blocks of a page as one program. */
+const clientSetup = `The examples use this client:
+
+\`\`\`ts
+import { connect } from "durable-raft/client";
+
+const raft = connect("http://localhost:8787"); // In a Worker: connect()
+\`\`\``;
+
 export const outlines: readonly Outline[] = [
   {
-    name: "client",
-    title: "Client reference",
     entry: "src/client/index.ts",
-    introduction:
-      "These are the exports of `durable-raft/client`. To learn the client, start with docs/build/client.md. " +
-      "A `?` marks what is optional, and names that end with `Ms` or `_ms` are milliseconds.",
     spread: ["RaftClient", "RaftAdmin"],
     brief: ["CollectionUpdated"],
-    sections: {
-      "Create a client": "connect RaftClient ConnectOptions CallOptions",
-      Read: "get getText getJson getMany list getTtl history ClientEntry Entry GetOptions ReadOptions ListOptions ListResult",
-      Write:
-        "put putJson delete deleteMany take increment setTtl revert copy move PutOptions Conditions Lifetime WriteOptions",
-      Transactions: "update skip remove transaction Transaction",
-      Collections: "collection Collection CollectionOptions CollectionWatch",
-      Watches: "watch watchResponse WatchOptions WatchMessage Change InitialWatchOptions InitialMessage",
-      "Locks and leases": "withLock withPermit withLeadership once withLease",
-      "Rate limits": "limit refundLimit resetLimit",
-      Errors: "RaftError ClientCode",
-      "txn and batch": "txn batch key Key TxnBuilder Txn TxnResult",
-      "Locks and leases that you renew":
-        "lock renewLock unlock lockHolder campaign renewCandidacy proclaim resign leader observe " +
-        "grantLease keepAlive timeToLive revokeLease",
-      "Partitions, sessions and Workers KV": "partition allPartitions bookmark openSession close kvNamespace",
-      Administration: "RaftAdmin compact listLeases getLease request PageOptions",
-      "Status and health": "status health ready metrics",
-      Tokens: "whoAmI createToken listTokens getToken updateToken rotateToken revokeToken usage",
-      Groups: "listGroups getGroup putGroup deleteGroup",
-      "Members and leadership":
-        "listMembers addMember removeMember promoteMember demoteMember transferLeadership recover",
-      "Backups, exports and imports": "listBackups createBackup restore abandonRestores exportKeys importKeys",
-      "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject",
-    },
+    pages: [
+      {
+        name: "client",
+        title: "Client reference",
+        introduction:
+          "These are the exports of `durable-raft/client`. To learn the client, start with docs/build/client.md. " +
+          "A `?` marks what is optional, and names that end with `Ms` or `_ms` are milliseconds.",
+        sections: {
+          "Create a client": "connect RaftClient ConnectOptions CallOptions",
+          Errors: "RaftError ClientCode",
+        },
+      },
+      {
+        name: "client-keys",
+        title: "Client: reads and writes",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/client.md.",
+        setup: clientSetup,
+        sections: {
+          Read: "get getText getJson getMany list getTtl history ClientEntry Entry GetOptions ReadOptions ListOptions ListResult",
+          Write:
+            "put putJson delete deleteMany take increment setTtl revert copy move PutOptions Conditions Lifetime WriteOptions",
+        },
+      },
+      {
+        name: "client-transactions",
+        title: "Client: transactions",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/transactions.md.",
+        setup: clientSetup,
+        sections: {
+          Transactions: "update skip remove transaction Transaction",
+          "txn and batch": "txn batch key Key TxnBuilder Txn TxnResult",
+        },
+      },
+      {
+        name: "client-watches",
+        title: "Client: watches",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/watches.md.",
+        setup: clientSetup,
+        sections: {
+          Watches: "watch watchResponse WatchOptions WatchMessage Change InitialWatchOptions InitialMessage",
+        },
+      },
+      {
+        name: "client-collections",
+        title: "Client: collections",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/collections.md.",
+        setup: clientSetup,
+        sections: {
+          Collections: "collection Collection CollectionOptions CollectionWatch",
+        },
+      },
+      {
+        name: "client-locks",
+        title: "Client: locks, leases and rate limits",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/locks.md or docs/build/rate-limits.md.",
+        setup: clientSetup,
+        sections: {
+          "Locks and leases": "withLock withPermit withLeadership once withLease",
+          "Rate limits": "limit refundLimit resetLimit",
+          "Locks and leases that you renew":
+            "lock renewLock unlock lockHolder campaign renewCandidacy proclaim resign leader observe " +
+            "grantLease keepAlive timeToLive revokeLease",
+        },
+      },
+      {
+        name: "client-partitions",
+        title: "Client: partitions, sessions and Workers KV",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/build/partitions.md or docs/build/workers-kv.md.",
+        setup: clientSetup,
+        sections: {
+          "Partitions, sessions and Workers KV": "partition allPartitions bookmark openSession close kvNamespace",
+        },
+      },
+      {
+        name: "client-admin",
+        title: "Client: status, groups and members",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/monitoring.md or docs/operate/members.md.",
+        setup: clientSetup,
+        sections: {
+          Administration: "RaftAdmin compact listLeases getLease request PageOptions",
+          "Status and health": "status health ready metrics",
+          Groups: "listGroups getGroup putGroup deleteGroup",
+          "Members and leadership":
+            "listMembers addMember removeMember promoteMember demoteMember transferLeadership recover",
+        },
+      },
+      {
+        name: "client-tokens",
+        title: "Client: tokens",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/access.md.",
+        setup: clientSetup,
+        sections: {
+          Tokens: "whoAmI createToken listTokens getToken updateToken rotateToken revokeToken usage",
+        },
+      },
+      {
+        name: "client-backups",
+        title: "Client: backups",
+        introduction:
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/backup.md.",
+        setup: clientSetup,
+        sections: {
+          "Backups, exports and imports": "listBackups createBackup restore abandonRestores exportKeys importKeys",
+          "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject",
+        },
+      },
+    ],
   },
   {
-    name: "testing",
-    title: "Testing reference",
     entry: "src/local/testing.ts",
-    introduction: "These are the exports of `durable-raft/testing`. For a first test, see docs/start/testing.md.",
-    spread: [],
-    sections: {
-      "Start a cluster": "startCluster",
-      "Control the cluster": "TestCluster",
-      "In Cloudflare's Vitest plugin": "reset",
-    },
+    pages: [
+      {
+        name: "testing",
+        title: "Testing reference",
+        introduction: "These are the exports of `durable-raft/testing`. For a first test, see docs/start/testing.md.",
+        sections: {
+          "Start a cluster": "startCluster",
+          "Control the cluster": "TestCluster",
+          "In Cloudflare's Vitest plugin": "reset",
+        },
+      },
+    ],
   },
   {
-    name: "library",
-    title: "Library reference",
     entry: "src/index.ts",
-    introduction:
-      "These are the exports of `durable-raft`. To learn them, start with docs/replicate/wrap.md for a Durable " +
-      "Object that you already have, docs/replicate/classes.md for a new class, or docs/raft/state-machines.md " +
-      "for Raft itself. The RPC methods of `Raft` and their types, `binding`, are in docs/reference/binding.md. " +
-      "The page leaves out `KeyValueMachine` and the constants of the protocol between the Worker and its nodes.",
-    spread: [],
-    sections: {
-      "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
-      "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
-      "State machines": "ReplicatedObject StateMachine CommittedCommand Sql allTables exactlyOnce digestTables",
-      "Call a state machine":
-        "raftGroup RaftGroup GroupAdmin ClusterClient Target readMembers ApiError maxCommandBytes maxBatchCommands maxBatchBytes",
-      "Host the store":
-        "KeyValueNode Raft BindingProps KvNamespace KvNamespaceProps mountStore withMount withCron scheduled " +
-        "createApp runBackups announceHealth finishDeletions Env ConsoleFiles",
-      "Administer and move objects": "ObjectAdmin movable Moving moveTables guardMove hasMoved movedTo",
-      "Inspect and repair a group": "NodeStatus failingEntries skipEntry readTiming objectName",
-      "Hooks for speed and space": "StateMachineHooks noSpace",
-    },
+    pages: [
+      {
+        name: "library",
+        title: "Library reference",
+        introduction:
+          "These are the exports of `durable-raft`. To learn them, start with docs/replicate/wrap.md for a Durable " +
+          "Object that you already have, docs/replicate/classes.md for a new class, or docs/raft/state-machines.md " +
+          "for Raft itself. The RPC methods of `Raft` and their types, `binding`, are in docs/reference/binding.md. " +
+          "The reference leaves out `KeyValueMachine` and the constants of the protocol between the Worker and its nodes.",
+        sections: {
+          "Host the store":
+            "KeyValueNode Raft BindingProps KvNamespace KvNamespaceProps mountStore withMount withCron scheduled " +
+            "createApp runBackups announceHealth finishDeletions Env ConsoleFiles",
+        },
+      },
+      {
+        name: "library-state-machines",
+        title: "Library: state machines",
+        introduction:
+          "This page is part of [the library's reference](library.md). To learn the subject, read docs/raft/state-machines.md.",
+        setup: "In the examples, `sql` is the argument of `createStateMachine`.",
+        sections: {
+          "State machines": "ReplicatedObject StateMachine CommittedCommand Sql allTables exactlyOnce digestTables",
+          "Hooks for speed and space": "StateMachineHooks noSpace",
+        },
+      },
+      {
+        name: "library-groups",
+        title: "Library: calls to a state machine",
+        introduction:
+          "This page is part of [the library's reference](library.md). To learn the subject, read docs/raft/state-machines.md.",
+        setup:
+          "In the examples, `env` is the Worker's environment, with the nodes in `RAFT_NODE` and an R2 bucket in `BACKUPS`.",
+        sections: {
+          "Call a state machine":
+            "raftGroup RaftGroup GroupAdmin ClusterClient Target readMembers ApiError maxCommandBytes maxBatchCommands maxBatchBytes",
+          "Inspect and repair a group": "NodeStatus failingEntries skipEntry readTiming objectName",
+        },
+      },
+      {
+        name: "library-classes",
+        title: "Library: replicated classes",
+        introduction:
+          "This page is part of [the library's reference](library.md). To learn the subject, read docs/replicate/wrap.md or docs/replicate/classes.md.",
+        setup:
+          "In the examples, `env` is the Worker's environment, with an R2 bucket in `BACKUPS`. `CART` binds a replicated class with the method `add(sku)`, and `OLD_CART` a `movable` one.",
+        sections: {
+          "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
+          "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
+          "Administer and move objects": "ObjectAdmin movable Moving moveTables guardMove hasMoved movedTo",
+        },
+      },
+    ],
     brief: ["Wrapped", "Raft", "KvNamespace", "KeyValueNode", "Env"],
     omitted: [
       "binding",
@@ -102,5 +238,25 @@ export const outlines: readonly Outline[] = [
       "RefusalCode",
       "refusalStatus",
     ],
+  },
+  {
+    entry: "scripts/reference/integrations.ts",
+    pages: [
+      {
+        name: "integrations",
+        title: "Integrations reference",
+        introduction:
+          "These are the exports of the package's small modules. Each heading is the module to import them from.",
+        sections: {
+          "durable-raft/hono": "rateLimit ipName",
+          "durable-raft/unstorage": "raftDriver",
+          "durable-raft/better-auth": "raftStorage",
+          "durable-raft/live": "live LiveConnection LiveError",
+          "durable-raft/config": "withStore",
+          "durable-raft/console": "consoleFiles",
+        },
+      },
+    ],
+    omitted: ["default"],
   },
 ];

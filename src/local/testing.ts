@@ -153,6 +153,8 @@ const readyMs = 120_000;
  *
  * @example
  * ```js
+ * import { startCluster } from "durable-raft/testing";
+ *
  * await using cluster = await startCluster();
  * await cluster.stopLeader();
  * await cluster.connect().put("key", "value");

@@ -34,6 +34,8 @@ const predicting: readonly string[] = [
  *
  * @example
  * ```ts
+ * import { allTables } from "durable-raft";
+ *
  * sql.exec("CREATE TABLE IF NOT EXISTS seats (seat TEXT PRIMARY KEY, guest TEXT NOT NULL)");
  * const tables = allTables(sql); // ["seats"]
  * ```

@@ -75,6 +75,8 @@ const maxProposedBytes = maxCommandBytes - 1000;
  * @param name 1 to 64 letters, digits, `_`, `.` or `-`
  * @example
  * ```ts
+ * import { raftGroup } from "durable-raft";
+ *
  * const result = await raftGroup(env.RAFT_NODE, "counter").propose("5", { key: "order-17" });
  * ```
  */

@@ -17,6 +17,11 @@ export const pages = [
     .map((name) => `docs/${name}`),
 ];
 
+/** The generated pages that describe the package's exports. */
+export const exportPages = pages.filter((page) =>
+  /^docs\/reference\/(?:client|library|testing|integrations)\b/.test(page),
+);
+
 /** The text between two fences, or the commands in one. */
 export interface Block {
   readonly language: string;
