@@ -50,7 +50,7 @@ try {
   });
   await takeObject();
   const lab = new URL(labPath, cluster.url).href;
-  await take("laboratory", "story=figure-8-d&scene=24&broken=1", "light", () => sleep(200), lab);
+  await take("laboratory", "story=figure-8-d&scene=27&broken=1", "light", () => sleep(200), lab);
 } finally {
   await browser.close();
   await cluster.stop();
