@@ -111,7 +111,7 @@ test("--free writes neither limits nor a bucket", async () => {
   const project = await init("free", { free: true });
   expect(JSON.stringify(project)).not.toMatch(/limits|cpu_ms|subrequests|r2_buckets|BACKUP/);
   expect(settingFindings(project.vars)).toEqual([]);
-  expect(readdirSync(join(root, "free/test"))).toEqual(["routes.test.mjs", "store.test.mjs"]);
+  expect(readdirSync(join(root, "free/test"))).toEqual(["store.test.mjs"]);
 });
 
 test.each([true, false])("the Worker of a class passes sockets through if the project is free: %s", async (free) => {
