@@ -16,7 +16,7 @@ import {
   type ResourceDescription,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
@@ -47,7 +47,7 @@ const wanted = {
 export const rightsFields = Object.keys({ ...identity, ...wanted });
 export const quotaFields = Object.keys(quotas);
 
-const user = objectOf({ group: text, name: text, roles: listOf(text), enabled: truth, created_by: nullable(text) });
+const user = objectOf({ group: text, name: text, roles: listOf(text), enabled: boolean, created_by: nullable(text) });
 
 const example = { name: "team-a", role: "writer", prefixes: ["team-a/"], quotas: { keys: 10_000 } };
 
@@ -151,7 +151,7 @@ const backup = {
   keys: whole,
   content: text,
   bytes: whole,
-  complete: truth,
+  complete: boolean,
 };
 const counts = { created: whole, replaced: whole, skipped: whole, expired: whole };
 
@@ -173,32 +173,32 @@ export const backupDescription: ResourceDescription = {
       ...counts,
       deleted: whole,
       ...optional({
-        verified: truth,
+        verified: boolean,
         differing: whole,
         extra: whole,
         revoked: whole,
         deleted_groups: listOf(text),
-        remembered: truth,
+        remembered: boolean,
       }),
-      ...optional({ revision_raised: truth, other_deployment: truth, dry_run: truth, warning: text }),
-      ...optional({ overwritten: whole, undo_revision: whole, source_changed: truth }),
+      ...optional({ revision_raised: boolean, other_deployment: boolean, dry_run: boolean, warning: text }),
+      ...optional({ overwritten: whole, undo_revision: whole, source_changed: boolean }),
     }),
     Import: objectOf({
       format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),
       keys: whole,
       ...counts,
       "deleted?": whole,
-      verified: truth,
+      verified: boolean,
       ...optional({
         differing: whole,
         revoked: whole,
         deleted_groups: listOf(text),
-        remembered: truth,
+        remembered: boolean,
         losses: listOf(text),
         warning: text,
       }),
       content: text,
-      ...optional({ revision_raised: truth, dry_run: truth }),
+      ...optional({ revision_raised: boolean, dry_run: boolean }),
     }),
   },
   operations: {

@@ -19,7 +19,7 @@ import {
   type ResourceDescription,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
@@ -31,9 +31,16 @@ const role = oneOf("voter", "learner");
 const newMember = { id: text, "role?": role, "location_hint?": text };
 
 const level = oneOf(...healthLevels);
-const finding = { code: oneOf(...findingCodes), level, text, advice: text, nodes: listOf(text), "replaceable?": truth };
-export const health = objectOf({ level, available: truth, summary: text, findings: listOf(objectOf(finding)) });
-const backup = objectOf({ planned: truth, time: nullable(text), age_ms: nullable(whole) });
+const finding = {
+  code: oneOf(...findingCodes),
+  level,
+  text,
+  advice: text,
+  nodes: listOf(text),
+  "replaceable?": boolean,
+};
+export const health = objectOf({ level, available: boolean, summary: text, findings: listOf(objectOf(finding)) });
+const backup = objectOf({ planned: boolean, time: nullable(text), age_ms: nullable(whole) });
 const amount = { type: "number" } as const;
 const items = { worker_requests: amount, object_requests: amount, rows_written: amount, storage: amount };
 const dollars = described(objectOf({ ...items, total: amount, max_duration: amount }), "In US dollars.");
@@ -81,7 +88,7 @@ export const clusterDescription: ResourceDescription = {
   schemas: {
     Cluster: objectOf({
       group: text,
-      quiescent: truth,
+      quiescent: boolean,
       leader: nullable(text),
       term: nullable(whole),
       "leader_change?": described(
@@ -89,14 +96,14 @@ export const clusterDescription: ResourceDescription = {
         "Why and when the leader was elected. Missing once that node has restarted or left memory.",
       ),
       commit_index: nullable(whole),
-      joint: truth,
+      joint: boolean,
       group_id: nullable(text),
       nodes: listOf("Node"),
       health,
       backup: nullable(backup),
       cost: nullable(cost),
     }),
-    Node: objectOf({ id: text, member: role, location_hint: nullable(text), reachable: truth, ...nodeStatus }),
+    Node: objectOf({ id: text, member: role, location_hint: nullable(text), reachable: boolean, ...nodeStatus }),
     Leadership: objectOf({ group: text, leader: text, term: whole }),
     SkippedEntry: objectOf({ group: text, entry: whole, "through?": whole, nodes: listOf(text) }),
     Recovery: objectOf({
@@ -140,7 +147,7 @@ export const clusterDescription: ResourceDescription = {
         "has no effect, and with `onward` neither have those after it. The request can be retried. It needs a " +
         "majority, or all members with `onward`, unless it is forced.",
       query: forceParameter,
-      body: jsonData(objectOf({ entry: whole, "onward?": truth })),
+      body: jsonData(objectOf({ entry: whole, "onward?": boolean })),
       answers: ok("All nodes skip the entry.", "SkippedEntry"),
       errors: ["not_skippable", "node_unreachable"],
     },
@@ -192,19 +199,19 @@ export const membersDescription: ResourceDescription = {
       leader: nullable(text),
       term: whole,
       index: whole,
-      joint: truth,
+      joint: boolean,
       "chosen_leader?": text,
       members: listOf("Member"),
     }),
     Member: objectOf({
       id: text,
       role,
-      promoting: truth,
+      promoting: boolean,
       location_hint: nullable(text),
       "lag?": whole,
       "last_contact_ms?": nullable(whole),
     }),
-    NewMember: objectOf({ ...newMember, "promote?": truth }),
+    NewMember: objectOf({ ...newMember, "promote?": boolean }),
     MemberChange: either(
       objectOf({ add: "NewMember" }),
       ...["remove", "promote", "demote"].map((action) => objectOf({ [action]: text })),
@@ -379,7 +386,7 @@ export const deploymentDescription: ResourceDescription = {
           stored: nullable(text),
           allowed: text,
           newest: text,
-          can_raise: truth,
+          can_raise: boolean,
           unasked: described(listOf(text), "The bindings of classes, whose objects were not asked for their release."),
         }),
         "Storage formats, each named by a release. `stored` is the latest format in any group, not counting " +
@@ -391,11 +398,11 @@ export const deploymentDescription: ResourceDescription = {
         objectOf({
           group: text,
           level,
-          available: truth,
-          quiescent: truth,
+          available: boolean,
+          quiescent: boolean,
           leader: nullable(text),
           age_ms: described(whole, "The time since the nodes were asked."),
-          nodes: listOf(objectOf({ id: text, reachable: truth, "version?": text })),
+          nodes: listOf(objectOf({ id: text, reachable: boolean, "version?": text })),
           backup: nullable(backup),
           cost: nullable(cost),
         }),

@@ -21,7 +21,7 @@ import {
   type ResourceDescription,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
@@ -60,8 +60,8 @@ const waiterSchemas = {
     "ttl_ms?": whole,
     "warning?": textThat("Present when the body names a parameter that belongs in the query."),
   }),
-  Renewed: objectOf({ name: text, ...waiter, ttl_ms: whole, "held?": truth, "leads?": truth, ahead: whole }),
-  GivenUp: objectOf({ name: text, ...waiter, "released?": truth, "resigned?": truth, revision: whole }),
+  Renewed: objectOf({ name: text, ...waiter, ttl_ms: whole, "held?": boolean, "leads?": boolean, ahead: whole }),
+  GivenUp: objectOf({ name: text, ...waiter, "released?": boolean, "resigned?": boolean, revision: whole }),
 };
 
 /** What the operations of locks and of elections have in common. */
@@ -101,8 +101,8 @@ export const leasesDescription: ResourceDescription = {
       revision: whole,
     }),
     LeaseWaiter: objectOf({ key: text, token: waiter.token, mod_revision: whole }),
-    Standing: objectOf({ held: truth, "ahead?": whole, place: nullable("LeaseWaiter") }),
-    LeaseRevoked: objectOf({ id: leaseId, revision: whole, "held?": truth }),
+    Standing: objectOf({ held: boolean, "ahead?": whole, place: nullable("LeaseWaiter") }),
+    LeaseRevoked: objectOf({ id: leaseId, revision: whole, "held?": boolean }),
   },
   operations: {
     "GET /leases": {
@@ -185,7 +185,7 @@ export const locksDescription: ResourceDescription = {
     ...waiterSchemas,
     Lock: objectOf({
       name: text,
-      held: truth,
+      held: boolean,
       holder: nullable("ValuedPlace"),
       waiting: whole,
       queue: listOf("Place"),
@@ -263,10 +263,10 @@ export const limitsDescription: ResourceDescription = {
   name: "limits",
   description: "Rate limits that all regions share.",
   schemas: {
-    LimitReset: objectOf({ reset: truth }),
-    LimitRefund: objectOf({ refunded: truth }),
+    LimitReset: objectOf({ reset: boolean }),
+    LimitRefund: objectOf({ refunded: boolean }),
     LimitDecision: objectOf({
-      allowed: truth,
+      allowed: boolean,
       remaining: described(whole, "The cost that the window still admits."),
       retry_after_ms: described(whole, "The time until a refused call can be admitted. 0 if it was admitted."),
       reset_ms: described(whole, "The time until `remaining` grows."),
@@ -280,9 +280,9 @@ export const limitsDescription: ResourceDescription = {
         max: { ...described(whole, "The cost that one window admits. 0 refuses all calls."), required: true },
         window: { ...described(duration, "The length of the window, up to `366d`."), required: true },
         cost: described(whole, "The cost of this call. More than `max` is refused. 0 only reads. Default: 1."),
-        sliding: described(truth, "Limits every period of this length. Default: a fixed window from its first call."),
+        sliding: described(boolean, "Limits every period of this length. Default: a fixed window from its first call."),
         new_key: described(
-          truth,
+          boolean,
           "Promises that the idempotency key is unused unless the request has `X-Raft-Retry-Ms`. The Worker can then repeat a refusal from memory.",
         ),
       },
@@ -303,7 +303,7 @@ export const limitsDescription: ResourceDescription = {
       query: {
         window: { ...described(duration, "The length of the window."), required: true },
         cost: described(whole, "The cost to give back. Default: 1."),
-        sliding: described(truth, "Whether the window is a sliding one."),
+        sliding: described(boolean, "Whether the window is a sliding one."),
       },
       headers: idempotencyHeaders,
       answers: ok("The cost no longer counts.", "LimitRefund"),

@@ -1,6 +1,6 @@
 /** Describes the routes that `raftctl check` needs, for the OpenAPI document. */
 
-import { described, objectOf, ok, type ResourceDescription, text, truth, whole } from "./schema.ts";
+import { described, objectOf, ok, type ResourceDescription, text, boolean, whole } from "./schema.ts";
 
 const probed = { type: ["boolean", "null"] } as const;
 const errors = ["invalid_body", "unknown_node", "node_unreachable"] as const;
@@ -24,9 +24,9 @@ export const diagnosisDescription: ResourceDescription = {
         { type: ["integer", "null"] },
         "The same for eight calls that the node makes in two of its events. Null unless it follows a leader.",
       ),
-      timer_fired: described(truth, "Whether a timer fired while the node was working in steps."),
+      timer_fired: described(boolean, "Whether a timer fired while the node was working in steps."),
       runtime: described(
-        objectOf({ next_event: probed, worker_context: truth, callers_apart: probed }),
+        objectOf({ next_event: probed, worker_context: boolean, callers_apart: probed }),
         "Whether each undocumented behaviour of the runtime holds. Null: this request could not tell.",
       ),
     }),
@@ -41,7 +41,7 @@ export const diagnosisDescription: ResourceDescription = {
     "POST /cluster/members/{id}/restart": {
       id: "restartMember",
       summary: "Restarts a node as abruptly as a crash. Its storage stays.",
-      answers: ok("A new instance has responded.", objectOf({ group: text, node: text, restarted: truth })),
+      answers: ok("A new instance has responded.", objectOf({ group: text, node: text, restarted: boolean })),
       errors,
     },
     "DELETE /scratch-backups": {

@@ -20,7 +20,7 @@ import {
   queryOf,
   type ResourceDescription,
   text,
-  truth,
+  boolean,
 } from "./schema.ts";
 import { streamDescription, txnDescription } from "./txn.ts";
 import { type ErrorCode, statusOfCode } from "../../cluster/base/errors.ts";
@@ -74,7 +74,7 @@ const inputErrors: Readonly<Record<string, readonly ErrorCode[]>> = {
 
 const errorSchema = objectOf({
   error: described(
-    objectOf({ code: text, message: text, ambiguous: truth }),
+    objectOf({ code: text, message: text, ambiguous: boolean }),
     "A code for programs, a message for people, and whether a write may still take effect.",
   ),
 });

@@ -28,7 +28,7 @@ import {
   type Schemas,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
@@ -252,7 +252,7 @@ export const kvDescription: ResourceDescription = {
         revision: described(positive, "The revision of the store to read, always linearizably. Default: the latest."),
       },
       headers: bookmarkHeaders,
-      body: jsonData(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": truth })),
+      body: jsonData(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": boolean })),
       answers: ok("One item per key in the same order, or null for a missing key.", "Found"),
       errors: ["answer_too_large", ...revisionErrors],
     },

@@ -13,7 +13,7 @@ import {
   type ResourceDescription,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
@@ -57,7 +57,7 @@ const leftBehind = described(
           oneOf("missing", "changed"),
           "It was never restored, or has changed there since that backup.",
         ),
-        unsaved: described(truth, "Whether it has changes there that are in no backup."),
+        unsaved: described(boolean, "Whether it has changes there that are in no backup."),
         last_backup: nullable("ObjectBackup"),
       }),
     ),
@@ -82,15 +82,15 @@ export const objectsDescription: ResourceDescription = {
       time: text,
       size_bytes: whole,
       reason: oneOf(...backupReasons),
-      other_deployment: truth,
+      other_deployment: boolean,
     }),
     ReplicatedObject: objectOf({
       class: text,
       ...entry,
-      planned: truth,
-      changed: described(truth, "Whether it may have changed since its last backup."),
+      planned: boolean,
+      changed: described(boolean, "Whether it may have changed since its last backup."),
       leader: nullable(text),
-      quiescent: truth,
+      quiescent: boolean,
       size_bytes: nullable(whole),
       nodes: listOf("Node"),
       health: nullable(health),
@@ -105,11 +105,11 @@ export const objectsDescription: ResourceDescription = {
       answers: ok(
         "The classes.",
         objectOf({
-          has_store: truth,
-          has_bucket: truth,
+          has_store: boolean,
+          has_bucket: boolean,
           maintenance: described(nullable(oneOf("store", "all")), "What `RAFT_MAINTENANCE` has closed."),
           classes: listOf(
-            objectOf({ class: text, planned: truth, last_run: nullable(lastRun), left_behind: leftBehind }),
+            objectOf({ class: text, planned: boolean, last_run: nullable(lastRun), left_behind: leftBehind }),
           ),
           other_bindings: described(listOf(text), "The Durable Object bindings without a plan or registered objects."),
         }),

@@ -76,7 +76,7 @@ export function optional(fields: Schemas): Schemas {
 }
 
 export const text: Schema = { type: "string" };
-export const truth: Schema = { type: "boolean" };
+export const boolean: Schema = { type: "boolean" };
 export const whole: Schema = { type: "integer", minimum: 0 };
 export const encoding = oneOf("utf8", "base64");
 export const revisions = { create_revision: whole, mod_revision: whole, version: whole };
@@ -86,7 +86,7 @@ export function described(schema: Schema, description: string): Schema {
 }
 
 export const textThat = (description: string, more?: Schema): Schema => described({ ...text, ...more }, description);
-export const flag = (description: string): Schema => described(truth, description);
+export const flag = (description: string): Schema => described(boolean, description);
 
 export function oneOf(...values: readonly string[]): Schema {
   return { enum: values };

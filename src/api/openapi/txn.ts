@@ -21,13 +21,13 @@ import {
   type Schemas,
   text,
   textThat,
-  truth,
+  boolean,
   whole,
 } from "./schema.ts";
 
 const keyName = { key: text, "key_encoding?": encoding };
 /** One key, a prefix, a range, or all. */
-const span = { ...keyName, prefix: text, start: text, end: text, all: truth };
+const span = { ...keyName, prefix: text, start: text, end: text, all: boolean };
 const options = (fields: Schemas) => objectOf(optional(fields));
 const int64 = either({ type: "integer" }, textThat("Decimal digits."));
 const time = either(text, whole);
@@ -35,7 +35,14 @@ const time = either(text, whole);
 const put = objectOf({
   ...keyName,
   ...optional({ value: text, encoding, content_type: text, metadata: { description: "Any JSON." } }),
-  ...optional({ ttl: time, expires_at: time, lease: int64, keep_lease: truth, keep_value: truth, previous: truth }),
+  ...optional({
+    ttl: time,
+    expires_at: time,
+    lease: int64,
+    keep_lease: boolean,
+    keep_value: boolean,
+    previous: boolean,
+  }),
 });
 
 const get = options({
@@ -44,19 +51,19 @@ const get = options({
   revision: whole,
   sort: oneOf("key", "version", "create_revision", "mod_revision", "value"),
   order: oneOf("ascending", "descending"),
-  keys_only: truth,
-  count_only: truth,
+  keys_only: boolean,
+  count_only: boolean,
   min_mod_revision: whole,
   max_mod_revision: whole,
   min_create_revision: whole,
   max_create_revision: whole,
 });
 
-const deletion = options({ ...span, previous: truth });
+const deletion = options({ ...span, previous: boolean });
 const increment = objectOf({ ...keyName, ...optional({ by: int64, ttl: time, min: int64, max: int64 }) });
 const compare = options({
   ...span,
-  exists: truth,
+  exists: boolean,
   target: oneOf("value", "version", "create_revision", "mod_revision", "lease"),
   op: oneOf("=", "!=", "<", ">"),
   to: either(text, { type: "integer" }),
@@ -103,14 +110,14 @@ export const txnDescription: ResourceDescription = {
     ),
     OperationResult: either(
       objectOf({
-        put: objectOf({ ...keyName, created: truth, ...revisions, "lease?": text, "previous?": "Item" }),
+        put: objectOf({ ...keyName, created: boolean, ...revisions, "lease?": text, "previous?": "Item" }),
       }),
-      objectOf({ get: objectOf({ items: listOf("Item"), count: whole, more: truth }) }),
+      objectOf({ get: objectOf({ items: listOf("Item"), count: whole, more: boolean }) }),
       objectOf({ delete: objectOf({ deleted: whole, "previous?": listOf("Item") }) }),
-      objectOf({ increment: objectOf({ ...keyName, value: text, created: truth, ...revisions }) }),
-      objectOf({ txn: objectOf({ succeeded: truth, results: listOf("OperationResult") }) }),
+      objectOf({ increment: objectOf({ ...keyName, value: text, created: boolean, ...revisions }) }),
+      objectOf({ txn: objectOf({ succeeded: boolean, results: listOf("OperationResult") }) }),
     ),
-    TxnResult: objectOf({ succeeded: truth, results: listOf("OperationResult"), revision: whole }),
+    TxnResult: objectOf({ succeeded: boolean, results: listOf("OperationResult"), revision: whole }),
     LineResult: either({ allOf: [schemaOf("OperationResult"), objectOf({ revision: whole })] }, "Error"),
     Compaction: objectOf({ compact_revision: whole, revision: whole }),
     Session: objectOf({ id: text, ttl_ms: whole }),
@@ -185,7 +192,7 @@ export const txnDescription: ResourceDescription = {
     "DELETE /sessions/{session}": {
       id: "closeSession",
       summary: "Closes a session.",
-      answers: ok("It is closed.", objectOf({ id: text, closed: truth })),
+      answers: ok("It is closed.", objectOf({ id: text, closed: boolean })),
     },
   },
 };
