@@ -215,8 +215,8 @@ async function clear(raft: RaftClient, namespace: Namespace, within: string): Pr
   const items = await listItems(raft, namespace, within);
   const unmarked = items.find((entry) => namespace.ownerOf(entry) === "unknown");
   if (unmarked !== undefined) {
-    const sentence = `Nothing was deleted, because the key "${unmarked.key}" may not belong to the base "${namespace.base}".`;
-    throw new RaftError("invalid_parameter", `${sentence} ${advice}`);
+    const message = `Nothing was deleted, because the key "${unmarked.key}" may not belong to the base "${namespace.base}".`;
+    throw new RaftError("invalid_parameter", `${message} ${advice}`);
   }
   for (let at = 0; at < items.length; at += maxWrites) {
     const deletions = items.slice(at, at + maxWrites).map(({ keyBytes }) => ({ delete: { key: keyBytes } }));

@@ -1,7 +1,7 @@
 /** Connects a command to its server, and explains why a connection fails. */
 
 import { setMaxListeners } from "node:events";
-import { sentenceOf } from "../client/base/errors.ts";
+import { messageOf } from "../client/base/errors.ts";
 import { connect, type ConnectOptions, RaftAdmin, type RaftClient, RaftError } from "../client/index.ts";
 import { parseJsonWith } from "../client/base/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
@@ -178,13 +178,13 @@ export class Connection {
     const { url } = this.settings;
     const start = url === defaultUrl ? "Start one with `raftctl dev`, or name" : "Name";
     const hint = `${start} another address with --url, RAFT_URL or \`raftctl login\`.`;
-    const sentences: Readonly<Record<string, string>> = {
+    const messages: Readonly<Record<string, string>> = {
       ECONNREFUSED: `No server is running at ${url}.`,
       EPROTO: `${url} does not speak https.`,
       ERR_SSL_WRONG_VERSION_NUMBER: `${url} does not speak https.`,
       ENOTFOUND: `The host of ${url} was not found.`,
     };
-    return new CliError(sentences[code] ?? `Cannot connect to ${url}: ${message}`, exitCode.unavailable, hint);
+    return new CliError(messages[code] ?? `Cannot connect to ${url}: ${message}`, exitCode.unavailable, hint);
   }
 
   /** Replaces an error with its cause, if the user can act on that. */
@@ -257,8 +257,8 @@ function isJson(response: Response): boolean {
 
 /** Replaces the API's routes and parameters in a message with the commands and options of raftctl. */
 export function withOptions(error: RaftError): RaftError {
-  const sentence = inOwnWords(sentenceOf(error));
-  return sentence === sentenceOf(error) ? error : new RaftError(error.code, sentence, error);
+  const message = inOwnWords(messageOf(error));
+  return message === messageOf(error) ? error : new RaftError(error.code, message, error);
 }
 
 /** Like `withOptions`, for a warning of the server. */

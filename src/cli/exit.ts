@@ -1,7 +1,7 @@
 /** The exit codes of `raftctl`, and the errors that lead to them. */
 
 import { CommanderError } from "commander";
-import { sentenceOf as clientSentenceOf } from "../client/base/errors.ts";
+import { messageOf as clientSentenceOf } from "../client/base/errors.ts";
 import { RaftError } from "../client/index.ts";
 
 /** Documented in docs/reference/raftctl.md. */
@@ -42,8 +42,8 @@ export class PartlyDone extends RaftError {
   /** The progress so far, and how to continue. */
   readonly hint: string;
 
-  constructor(code: string, sentence: string, hint: string) {
-    super(code, sentence, { ambiguous: true });
+  constructor(code: string, message: string, hint: string) {
+    super(code, message, { ambiguous: true });
     this.hint = hint;
   }
 }
@@ -74,7 +74,7 @@ export function withoutValue(word: string): string {
 }
 
 /** The sentence of an error, without its code. */
-export function sentenceOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   if (error instanceof RaftError) return clientSentenceOf(error);
   if (error instanceof CommanderError) return error.message.replace(/(?<=^error: unknown \w+ ').*(?=')/s, withoutValue);
   return error instanceof Error ? error.message : String(error);

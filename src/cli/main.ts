@@ -4,7 +4,7 @@
 import { constants } from "node:os";
 import { CommanderError } from "commander";
 import { RaftError } from "../client/index.ts";
-import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "./exit.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "./exit.ts";
 import { readTls } from "./network/certificates.ts";
 import { hasProxy } from "./network/proxy.ts";
 import { createProgram } from "./program.ts";
@@ -46,8 +46,8 @@ async function run(): Promise<void> {
     if (command.name() === "dev" || (tls === undefined && !hasProxy())) return;
     (await import("./network/dispatcher.ts")).installDispatcher(tls ?? {});
   });
-  const words = prepareWords(program, process.argv.slice(2), (sentence) =>
-    process.stderr.write(`raftctl: ${sentence}\n`),
+  const words = prepareWords(program, process.argv.slice(2), (message) =>
+    process.stderr.write(`raftctl: ${message}\n`),
   );
   await program.parseAsync(words, { from: "user" });
 }
@@ -77,7 +77,7 @@ function report(error: unknown): void {
 function describe(error: unknown): { readonly message: string; readonly hint: string } {
   if (error instanceof CliError) return error;
   if (error instanceof CommanderError) return describeMistake(error);
-  const message = sentenceOf(error);
+  const message = messageOf(error);
   if (!(error instanceof RaftError)) return { message, hint: "" };
   if (error instanceof PartlyDone) return { message, hint: error.hint };
   // After a deletion, a read and a repetition would reach a successor of the group.
@@ -108,16 +108,15 @@ const replacements: Readonly<Record<string, string>> = {
 /** The message has a second line if commander knows a similar word. */
 function describeMistake(error: CommanderError): { readonly message: string; readonly hint: string } {
   const { code } = error;
-  const [sentence = "", suggestion = ""] = sentenceOf(error)
+  const [message = "", suggestion = ""] = messageOf(error)
     .replace(/^error: /, "")
     .split("\n");
-  const replacement =
-    code === "commander.unknownCommand" ? replacements[/'(.*)'/.exec(sentence)?.[1] ?? ""] : undefined;
-  if (replacement !== undefined) return { message: sentence, hint: replacement };
+  const replacement = code === "commander.unknownCommand" ? replacements[/'(.*)'/.exec(message)?.[1] ?? ""] : undefined;
+  if (replacement !== undefined) return { message, hint: replacement };
   const hints: Readonly<Record<string, string>> = {
     "commander.excessArguments": "An argument with spaces must be in quotes.",
     "commander.unknownOption": "--help lists the options. An argument that begins with - must follow --.",
     "commander.unknownCommand": "`raftctl help` lists the commands.",
   };
-  return { message: sentence, hint: suggestion === "" ? (hints[code] ?? "") : suggestion };
+  return { message, hint: suggestion === "" ? (hints[code] ?? "") : suggestion };
 }

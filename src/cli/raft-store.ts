@@ -21,7 +21,7 @@ import {
 } from "../client/index.ts";
 import { describeLeaderChange } from "../support/leader-change.ts";
 import { percent } from "../client/base/bytes.ts";
-import { errorOf, isTransient, sentenceOf } from "../client/base/errors.ts";
+import { errorOf, isTransient, messageOf } from "../client/base/errors.ts";
 import { companionPrefixes } from "../kv/companions.ts";
 import { isCarried } from "../kv/private-keys.ts";
 import { dumpedValue, jsonOf, maxKeyBytes, textOf } from "./bytes.ts";
@@ -111,7 +111,7 @@ export class RaftStore implements Store {
       if (!(error instanceof RaftError) || !["invalid_body", "too_large"].includes(error.code)) throw error;
       // Most commands are one operation, and their user has written no transaction.
       const isSingle = txn.if === undefined && txn.success?.length === 1;
-      throw isSingle ? new RaftError(error.code, sentenceOf(error).replace(/success\[0\]\.\w+\./, "")) : error;
+      throw isSingle ? new RaftError(error.code, messageOf(error).replace(/success\[0\]\.\w+\./, "")) : error;
     }
   }
 

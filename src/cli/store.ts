@@ -67,7 +67,7 @@ export interface Candidacy {
   /** Ends the wait. */
   readonly signal: AbortSignal;
   /** Called with a warning if the lock or leadership does not exclude all other clients. */
-  warn(sentence: string): void;
+  warn(message: string): void;
 }
 
 export interface Won {
@@ -124,7 +124,7 @@ export interface ClusterStatus {
 }
 
 /** Called with a sentence if a part of a key is lost. */
-export type Warn = (sentence: string) => void;
+export type Warn = (message: string) => void;
 
 export interface Store {
   /** Throws if no leader serves, or if the token is wrong. */

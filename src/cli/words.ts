@@ -64,7 +64,7 @@ function checkOwnerOf(flag: string, command: string, operands: readonly string[]
 }
 
 /** Spells `--prefix=true` as commander knows it. Throws if a flag can be meant for something else. */
-export function prepareWords(program: Command, given: readonly string[], warn?: (sentence: string) => void): string[] {
+export function prepareWords(program: Command, given: readonly string[], warn?: (message: string) => void): string[] {
   const left = [...given];
   const words: string[] = [];
   const operands: string[] = [];

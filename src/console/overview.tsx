@@ -14,7 +14,7 @@ import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Problem } from "./parts.tsx";
 import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";
 import { linkTo } from "./route.ts";
-import { sentenceOf, type Session, storeUrl } from "./session.ts";
+import { messageOf, type Session, storeUrl } from "./session.ts";
 import { snippetsFor } from "./snippets.ts";
 import { Table } from "./table.tsx";
 
@@ -131,7 +131,7 @@ function Tile({ title, href, figure, error, level = "", children }: TileOptions)
       <strong class={hasFailed || level === "" ? "" : `health-${level}`}>
         {hasFailed ? "Unknown" : (figure ?? "…")}
       </strong>
-      <small>{hasFailed ? sentenceOf(error) : children}</small>
+      <small>{hasFailed ? messageOf(error) : children}</small>
     </a>
   );
 }
@@ -174,7 +174,7 @@ function LastBackup({ session }: { readonly session: Session }): VNode {
   if (error instanceof RaftError && error.code === "misconfigured") {
     return (
       <Tile {...tile} figure="Not set up" error={undefined}>
-        {sentenceOf(error)}
+        {messageOf(error)}
       </Tile>
     );
   }

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
-import { sentenceOf } from "./session.ts";
+import { messageOf } from "./session.ts";
 
 /** Shows the error, if any. */
 export function Problem({
@@ -15,7 +15,7 @@ export function Problem({
   if (error === undefined || error === null) return null;
   return (
     <p class="notice bad" role="alert">
-      {sentenceOf(error)} {retry !== undefined && <Button onClick={retry}>Try again</Button>}
+      {messageOf(error)} {retry !== undefined && <Button onClick={retry}>Try again</Button>}
     </p>
   );
 }

@@ -63,7 +63,7 @@ export function clearToken(): void {
 }
 
 /** The sentence of an error, without its code and without advice for programs. */
-export function sentenceOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   if (error instanceof RaftError) {
     return error.message.slice(error.code.length + 2).replace(" GET /v1/token shows what you may do.", "");
   }

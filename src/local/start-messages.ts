@@ -23,7 +23,7 @@ export function warnOfSettings(variables: Readonly<Record<string, unknown>>): st
     outdatedProfile(variables),
     outdatedProfile({ ...variables, RAFT_PROFILE: "laptop" }),
   ]);
-  return [...found].flatMap((sentence) => (sentence === null ? [] : `Warning: ${sentence}`));
+  return [...found].flatMap((message) => (message === null ? [] : `Warning: ${message}`));
 }
 
 /** Returns one line for each node of a group without a leader. */

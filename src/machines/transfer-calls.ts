@@ -1,7 +1,7 @@
 /** Makes the calls of an export or a restore, each of which can be repeated. */
 
 import type { Target } from "../cluster/access/target.ts";
-import { ApiError, type ErrorCode, hasCode, sentenceOf } from "../cluster/base/errors.ts";
+import { ApiError, type ErrorCode, hasCode, withPeriod } from "../cluster/base/errors.ts";
 import type { NodeCall } from "../cluster/routing/transport/node-call.ts";
 import type { RefusalCode } from "../protocol/calls.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
@@ -49,7 +49,7 @@ export async function callOnce(
   const { code, message } = result.refusal;
   const reason =
     code === "bad_request" ? `${node} runs a release before 0.9.0, or refuses the call: ${message}` : message;
-  throw new ApiError(errorCodes[code] ?? "unavailable", sentenceOf(reason.charAt(0).toUpperCase() + reason.slice(1)), {
+  throw new ApiError(errorCodes[code] ?? "unavailable", withPeriod(reason.charAt(0).toUpperCase() + reason.slice(1)), {
     isConclusive: code !== "timeout",
   });
 }

@@ -1,7 +1,7 @@
 /** Tests that a mistyped option or subcommand is not taken for an argument. */
 
 import { expect, test } from "vitest";
-import { CliError, sentenceOf } from "../../src/cli/exit.ts";
+import { CliError, messageOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { prepareWords } from "../../src/cli/words.ts";
 
@@ -94,7 +94,7 @@ test.each([
   try {
     createProgram().parse(prepare(line), { from: "user" });
   } catch (error) {
-    shown = sentenceOf(error) + (error instanceof CliError ? error.hint : "");
+    shown = messageOf(error) + (error instanceof CliError ? error.hint : "");
   }
   expect(shown).toContain("tok");
   expect(shown).not.toContain("SECRET");
@@ -104,7 +104,7 @@ test.each(["get k -pSECRET", "get k -uSECRET:x", "get k --user SECRET", "get k -
   "the error of %j has no password",
   async (line) => {
     const parse = async (): Promise<unknown> => await createProgram().parseAsync(prepare(line), { from: "user" });
-    const shown = await parse().catch(sentenceOf);
+    const shown = await parse().catch(messageOf);
     expect(shown).toMatch(/-[pu]/);
     expect(shown).not.toContain("SECRET");
   },

@@ -133,8 +133,8 @@ function waiterBehind(
   { waiter, ahead, position }: Omit<Acquired & { held: false }, "held">,
   facts: { readonly warning?: string } = {},
 ): ApiError {
-  const [code, sentence] = kind.behind;
-  const message = ahead === 1 ? sentence : `${ahead} clients are ahead in the queue.`;
+  const [code, text] = kind.behind;
+  const message = ahead === 1 ? text : `${ahead} clients are ahead in the queue.`;
   const kept = waiter === undefined ? {} : { place: waiterJson(waiter) };
   return new ApiError(code, message, { position, facts: { ahead, ...kept, ...facts }, isConclusive: true });
 }

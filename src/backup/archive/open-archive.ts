@@ -29,9 +29,9 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   // If the predecessor is unknown, no backup counts as one of it.
   const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
   if (!isCertain && !mayUseFormer) {
-    const sentence =
+    const message =
       "The directory or the nodes of this group are not responding, so its backups can't be distinguished from those of a deleted group.";
-    throw new ApiError("unavailable", `${sentence} Retry the request, or ask an administrator of all groups.`);
+    throw new ApiError("unavailable", `${message} Retry the request, or ask an administrator of all groups.`);
   }
   // Only a token for the next group of this name gets here.
   if (isDeleted && !mayUseFormer) throw new ApiError("group_deleted", "This group was deleted.");

@@ -103,8 +103,8 @@ function readMember(text: string, path: string, known: Dialect | null, nowMs: nu
   throw new ApiError("invalid_body", `${path} must be a key with its value.`);
 }
 
-function foreign(sentence: string, dialect: Dialect): ApiError {
-  return new ApiError("invalid_body", `${sentence}, which the format ${dialect} does not have.`);
+function foreign(message: string, dialect: Dialect): ApiError {
+  return new ApiError("invalid_body", `${message}, which the format ${dialect} does not have.`);
 }
 
 /** Whether the JSON can be the output of `wrangler kv bulk get`. */

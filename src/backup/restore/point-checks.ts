@@ -63,9 +63,9 @@ export async function requireMoment(
   }
   const oldest = backups.at(-1);
   const since = oldest && `${new Date(oldest.timeMs).toISOString()}, revision ${oldest.revision}`;
-  const sentence = since === undefined ? "" : ` The oldest state is from ${since}.`;
+  const message = since === undefined ? "" : ` The oldest state is from ${since}.`;
   const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
-  throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
+  throw new ApiError("not_found", `No backup of this group has that state.${message}${hint}`);
 }
 
 /** Another deployment may still run a group of this name that was deleted here, or may have deleted this one. */

@@ -69,8 +69,8 @@ function parseRestore({ c, request, headers, target: from, parameters }: GroupRe
   const timeoutMs = Math.max(from.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const into = storeTarget(c.env, group, timeoutMs, keepAliveOf(c), from.access, from.writes);
   if (group === systemGroup && from.group !== systemGroup) {
-    const sentence = `${systemGroup} can be restored only from its own backup, not from one of ${from.group}.`;
-    throw new ApiError("invalid_parameter", sentence);
+    const message = `${systemGroup} can be restored only from its own backup, not from one of ${from.group}.`;
+    throw new ApiError("invalid_parameter", message);
   }
   if (choices.exact && group !== from.group && rawPath(request) === "/v1/restore") throw unnamedSource(group);
   tieRepetition(headers, into);

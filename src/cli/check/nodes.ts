@@ -2,7 +2,7 @@
 
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { median } from "../../support/median.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import { formatDuration, plural } from "../terminal/format.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type NodeRow, type Outcome, passed, seeLogs, skipped, warned } from "./verdict.ts";
@@ -91,7 +91,7 @@ export function assessNodes({ nodes, probes, errors }: NodeSurvey, isLocal: bool
     return failed(`${sick.length} of ${plural(nodes.length, "node")} can't serve.`, advice, sick);
   }
   if (errors.length > 0) {
-    return failed(`${plural(errors.length, "node")} could not be measured.`, seeLogs, errors.map(sentenceOf));
+    return failed(`${plural(errors.length, "node")} could not be measured.`, seeLogs, errors.map(messageOf));
   }
   const [tripMs, commitMs] = [probes.map((one) => one.round_trip_ms), probes.map((one) => one.commit_ms)];
   const detail = `${plural(nodes.length, "node")}: ${rangeOf(tripMs)} from the Worker, and ${rangeOf(commitMs)} for a commit.`;

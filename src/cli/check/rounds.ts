@@ -5,7 +5,7 @@ import { describeCall } from "../../linearizability/key-value-call.ts";
 import { keyValueModel } from "../../linearizability/key-value-model.ts";
 import { lockModel } from "../../linearizability/lock-model.ts";
 import { checkRevisionOrder } from "../../linearizability/revision-order.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import { formatCount, formatDuration, plural } from "../terminal/format.ts";
 import { faultsOfRound, injectFault } from "./faults.ts";
 import type { Scratch } from "./scratch.ts";
@@ -56,7 +56,7 @@ export class Rounds {
       await this.runOne(`r${this.counts.rounds + 1}-`, progress);
     } catch (error) {
       if (signal.aborted) return;
-      const cause = this.scratch.signal.aborted ? "The round did not end in time." : sentenceOf(error);
+      const cause = this.scratch.signal.aborted ? "The round did not end in time." : messageOf(error);
       this.problems.faults ??= failed(cause, seeLogs);
     }
   }
@@ -95,7 +95,7 @@ export class Rounds {
       await this.scratch.wait(this.calmMs);
     } catch (error) {
       this.scratch.signal.throwIfAborted();
-      this.problems.faults = failed(sentenceOf(error), seeLogs);
+      this.problems.faults = failed(messageOf(error), seeLogs);
     } finally {
       await load.stop();
     }

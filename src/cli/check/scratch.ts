@@ -3,7 +3,7 @@
 import { connect, type Fetch, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
 import { pause } from "../../support/time.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import { failed, type Outcome, passed } from "./verdict.ts";
 
 export interface CheckedDeployment {
@@ -127,7 +127,7 @@ export class Scratch {
         reason = `${remaining.join(", ")} did not respond.`;
       } catch (error) {
         if (error instanceof RaftError && error.code === "group_not_found") return undefined;
-        if (reason === "" || !(error instanceof RaftError && error.code === "aborted")) reason = sentenceOf(error);
+        if (reason === "" || !(error instanceof RaftError && error.code === "aborted")) reason = messageOf(error);
       }
     }
   }

@@ -1,6 +1,6 @@
 /** The results of a check, with the field names of its JSON. */
 
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 
 /** `skipped` does not apply to this deployment. `unmeasured` can't be measured in any. */
 export type VerdictStatus = "passed" | "warning" | "failed" | "skipped" | "unmeasured";
@@ -99,5 +99,5 @@ export const reportBug =
   "Do not rely on this deployment. Remove any cache or proxy in front of it and repeat the check. If it fails again, report a bug with the JSON.";
 
 export function failedWith(error: unknown, advice = seeLogs): Outcome {
-  return failed(sentenceOf(error), advice);
+  return failed(messageOf(error), advice);
 }

@@ -1,7 +1,7 @@
 /** Follows a watch, and compares its changes with the writes of the clients. */
 
 import type { RaftWatch } from "../../client/index.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import type { Scratch } from "./scratch.ts";
 import type { KeyOperation } from "./workload.ts";
 
@@ -24,7 +24,7 @@ export class WatchedChanges {
     this.watch = watch;
     void this.follow().then(
       () => (this.end ??= "The watch has ended."),
-      (error: unknown) => (this.end = `The watch has failed: ${sentenceOf(error)}`),
+      (error: unknown) => (this.end = `The watch has failed: ${messageOf(error)}`),
     );
   }
 

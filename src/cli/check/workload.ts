@@ -5,7 +5,7 @@ import type { Operation } from "../../linearizability/history.ts";
 import type { KeyValueAnswer, KeyValueCall } from "../../linearizability/key-value-call.ts";
 import type { LockAnswer, LockCall } from "../../linearizability/lock-model.ts";
 import { pause } from "../../support/time.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import type { Scratch } from "./scratch.ts";
 
 export type KeyOperation = Operation<KeyValueCall, KeyValueAnswer>;
@@ -105,7 +105,7 @@ export class Workload {
 
   /** Returns whether the call may have taken effect. */
   private noteError(error: unknown): boolean {
-    this.lastError = sentenceOf(error);
+    this.lastError = messageOf(error);
     return !(error instanceof RaftError) || error.ambiguous;
   }
 }

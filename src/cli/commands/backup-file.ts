@@ -130,8 +130,8 @@ export async function save(
       }
     }
     if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmptyBackup)) {
-      const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;
-      throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
+      const message = `${path} was not replaced, because ${connection.name} has no such keys.`;
+      throw new CliError(message, exitCode.unmet, "Check the names, or add --allow-empty.");
     }
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
@@ -202,9 +202,9 @@ export async function backupAt(path: string): Promise<Scope | undefined> {
 }
 
 /** Asks at a terminal. Without one, or with `--yes`, it only warns. */
-export async function askOrWarn(sentence: string, output: Context["output"], yes: boolean | undefined): Promise<void> {
-  if (yes !== true && canAsk()) await confirm(sentence, yes);
-  else output.note(sentence, "yellow");
+export async function askOrWarn(message: string, output: Context["output"], yes: boolean | undefined): Promise<void> {
+  if (yes !== true && canAsk()) await confirm(message, yes);
+  else output.note(message, "yellow");
 }
 
 /** Returns the options that a restore from a file shares with one from the bucket. */

@@ -12,7 +12,7 @@ import { type CheckedDeployment, newScratchName } from "../check/scratch.ts";
 import { maxCostOf, nodeTable, statusWords, summaryOf } from "../check/summary.ts";
 import type { CheckReport, Verdict, VerdictStatus } from "../check/verdict.ts";
 import { type Context, contextOf, parseCount, untilInterrupted } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { fetchWithServiceToken, serviceTokenHeaders } from "../service-token.ts";
 import type { Settings } from "../settings.ts";
@@ -162,7 +162,7 @@ function requireFolder(path: string): void {
     accessSync(path, constants.W_OK);
   } catch (error) {
     const hint = "Name an existing folder with --out.";
-    throw new CliError(`The report cannot be written to ${path}: ${sentenceOf(error)}`, exitCode.usage, hint);
+    throw new CliError(`The report cannot be written to ${path}: ${messageOf(error)}`, exitCode.usage, hint);
   }
 }
 
@@ -173,7 +173,7 @@ async function writeReport(report: CheckReport, folder: string): Promise<string[
     await writeFile(page, renderCheckPage(report));
     await writeFile(json, `${JSON.stringify(report, null, 2)}\n`);
   } catch (error) {
-    throw new CliError(`The report cannot be written: ${sentenceOf(error)}`, exitCode.output);
+    throw new CliError(`The report cannot be written: ${messageOf(error)}`, exitCode.output);
   }
   return [page, json];
 }

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type CopyResult, RaftError } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
 import { contextOf, parseCount, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
-import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -82,17 +82,17 @@ function summaryOf(verb: Verb, { keys, skipped, expired }: CopyResult): string {
 /** Replaces the server's field names with the names of arguments and options. */
 function explain(error: unknown, isPrefix: boolean): unknown {
   if (!(error instanceof RaftError)) return error;
-  const hinted = (hint: string): CliError => new CliError(sentenceOf(error), exitCodeOf(error), hint);
+  const hinted = (hint: string): CliError => new CliError(messageOf(error), exitCodeOf(error), hint);
   if (error.code === "precondition_failed" && "key" in error.facts) {
     return hinted("--overwrite replaces such keys, and --keep-existing skips them.");
   }
   if (error.code === "key_not_found" && !isPrefix) return hinted("Add --prefix to select all keys that begin with it.");
   // The message says how many keys are done, and how to go on.
-  if (error.ambiguous && "keys" in error.facts) return new PartlyDone(error.code, sentenceOf(error), "");
+  if (error.ambiguous && "keys" in error.facts) return new PartlyDone(error.code, messageOf(error), "");
   if (error.code !== "invalid_body") return error;
-  const sentence = sentenceOf(error)
+  const message = messageOf(error)
     .replace(/^to /, "TO ")
     .replace(/\b(?:key|prefix)\b/, "FROM")
     .replace("revision", "--revision");
-  return new CliError(sentence, exitCode.usage);
+  return new CliError(message, exitCode.usage);
 }

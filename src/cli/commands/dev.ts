@@ -44,9 +44,9 @@ export function addDevCommand(program: Command): void {
         // A failure may leave workerd running, which would keep this process alive.
         setImmediate(() => process.exit());
         if (!(error instanceof Error)) throw error;
-        const [sentence = "", ...details] = stripVTControlCharacters(error.message).trim().split(/\r?\n/);
+        const [message = "", ...details] = stripVTControlCharacters(error.message).trim().split(/\r?\n/);
         throw new CliError(
-          sentence,
+          message,
           error.name === "UsageError" ? exitCode.usage : exitCode.refused,
           details.join("\n"),
         );

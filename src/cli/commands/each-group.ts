@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf } from "../context.ts";
-import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { GroupOutput } from "../terminal/output.ts";
 import { Progress, showElapsed } from "../terminal/progress.ts";
 
@@ -68,8 +68,8 @@ export async function forEachGroup(
   const [code] = failures;
   const all = `${groups.length + 1} groups at ${context.connection.settings.url}`;
   if (code === undefined) return context.output.note(`in ${all}`);
-  const sentence = `The command has failed in ${failures.length} of ${all}.`;
-  throw new CliError(sentence, dryRun === true ? code : exitCode.ambiguous, hint);
+  const message = `The command has failed in ${failures.length} of ${all}.`;
+  throw new CliError(message, dryRun === true ? code : exitCode.ambiguous, hint);
 }
 
 /** A partition that fails does not stop the others. The output of `work` names its partition. */
@@ -86,15 +86,15 @@ export async function forEachPartition(
   });
   const [code] = failures;
   if (code === undefined) return;
-  const sentence = `The command has failed in ${failures.length} of ${partitions.length} partitions.`;
+  const message = `The command has failed in ${failures.length} of ${partitions.length} partitions.`;
   const isPartlyDone = writes && (failures.length < partitions.length || failures.includes(exitCode.ambiguous));
-  throw isPartlyDone ? new CliError(sentence, exitCode.ambiguous, hint) : new CliError(sentence, code);
+  throw isPartlyDone ? new CliError(message, exitCode.ambiguous, hint) : new CliError(message, code);
 }
 
 /** Returns the exit code. Throws what must end the whole command, such as a signal. */
 function reportFailure(context: Context, error: unknown): number {
   if (!(error instanceof RaftError || error instanceof CliError)) throw error;
-  reportWarning(context, sentenceOf(error));
+  reportWarning(context, messageOf(error));
   return exitCodeOf(error);
 }
 
@@ -132,7 +132,7 @@ export async function listGroups({ connection }: Context): Promise<string[]> {
     }
   } catch (error) {
     const hint = `The list is in ${systemGroup}. If that has lost its majority, recover it first: --group ${systemGroup}.`;
-    throw new CliError(`The groups can't be listed. ${sentenceOf(error)}`, exitCodeOf(error), hint);
+    throw new CliError(`The groups can't be listed. ${messageOf(error)}`, exitCodeOf(error), hint);
   }
   return [...groups];
 }

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { type ObjectClasses, type ObjectPage, RaftError } from "../../client/index.ts";
 import { type Context, contextOf, untilInterrupted } from "../context.ts";
-import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
 import type { RestoreFlags } from "./backup-file.ts";
 import { inLanes } from "./each-group.ts";
@@ -60,7 +60,7 @@ async function restore({ connection, className, object, options, warn }: Visit, 
     // An object may be younger than its first backup, or than the chosen time.
     const mayHaveNone = object.last_backup === null || time !== undefined;
     if (!(error instanceof RaftError) || error.code !== "not_found" || !mayHaveNone) throw error;
-    warn(`is left as it is. ${sentenceOf(error)}`);
+    warn(`is left as it is. ${messageOf(error)}`);
     return false;
   }
   const { restored, saved, unrestored } = result;
@@ -96,7 +96,7 @@ export async function inGroupsAndObjects(
   if (found instanceof CliError) collect(found);
   else await inClasses(command, found, operation).catch(collect);
   const [first] = failures;
-  if (first !== undefined) throw new CliError(failures.map(sentenceOf).join(" "), first.exitCode, first.hint);
+  if (first !== undefined) throw new CliError(failures.map(messageOf).join(" "), first.exitCode, first.hint);
 }
 
 /** Returns null for a server before 0.5.0, which has no backups of objects. The groups must not depend on this call. */
@@ -106,7 +106,7 @@ async function listClasses({ connection }: Context): Promise<ObjectClasses | Cli
   } catch (error) {
     if (!(error instanceof RaftError || error instanceof CliError)) throw error;
     if (error instanceof RaftError && error.code === "not_found") return null;
-    return new CliError(`The replicated classes can't be listed. ${sentenceOf(error)}`, exitCodeOf(error));
+    return new CliError(`The replicated classes can't be listed. ${messageOf(error)}`, exitCodeOf(error));
   }
 }
 
@@ -124,8 +124,8 @@ async function inClasses(command: Command, found: ObjectClasses, operation: Oper
   if (after instanceof CliError) throw after;
   if (command.opts<RestoreFlags>().dryRun !== true) noteLeftBehind(after?.classes ?? [], context.output);
   if (failed.length > 0) {
-    const sentence = `The command has failed for objects of ${failed.join(", ")}.`;
-    throw new CliError(sentence, exitCode.ambiguous, "Repeat the command, or use `raftctl objects` for each of them.");
+    const message = `The command has failed for objects of ${failed.join(", ")}.`;
+    throw new CliError(message, exitCode.ambiguous, "Repeat the command, or use `raftctl objects` for each of them.");
   }
 }
 
@@ -152,7 +152,7 @@ async function inClass(place: Omit<Visit, "object" | "warn">, operation: Operati
     options.signal.throwIfAborted();
     if (!(error instanceof RaftError || error instanceof CliError)) throw error;
     failed += 1;
-    output.note(`${subject} has failed. ${sentenceOf(error)}`, "red");
+    output.note(`${subject} has failed. ${messageOf(error)}`, "red");
   };
   const visit = async (object: ListedObject): Promise<void> => {
     const title = titleOf({ ...object, class: className });

@@ -86,7 +86,7 @@ async function exportTo(
     total += count;
   }
   async function* copies(): AsyncGenerator<Copy, void> {
-    for (const store of stores) yield* store.copies(prefix, revision, (sentence) => output.note(sentence, "yellow"));
+    for (const store of stores) yield* store.copies(prefix, revision, (message) => output.note(message, "yellow"));
   }
   const progress = new Progress("exported", total);
   async function* chunks(): AsyncGenerator<string, void> {
@@ -97,8 +97,8 @@ async function exportTo(
         privateKeys += 1;
       }
       if (copy.isRounded === true) {
-        const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
-        throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
+        const message = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
+        throw new CliError(message, exitCode.refused, "`raftctl backup` keeps its digits.");
       }
       yield writer.line(copy, keys);
       keys += 1;

@@ -100,8 +100,8 @@ async function deleteGroup(name: string, { yes, epoch, partitions }: DeleteFlags
     .administer((admin) => admin.getGroup(names[0]))
     .catch((error: unknown) => {
       const code = error instanceof RaftError ? error.code : null;
-      const sentence = `There is no group ${names[0]}. Check the name and the number of partitions.`;
-      if (code === "not_found") throw new CliError(sentence, exitCode.unmet);
+      const message = `There is no group ${names[0]}. Check the name and the number of partitions.`;
+      if (code === "not_found") throw new CliError(message, exitCode.unmet);
       if (code !== "group_deleted") throw error;
     });
   await confirm(`This permanently deletes all data in the partitions of ${name}.`, yes);

@@ -47,7 +47,7 @@ async function serve(flags: ProxyFlags, command: Command): Promise<void> {
     listen: flags.listen,
     certificates,
     clientUrls: flags.advertiseClientUrl?.split(",").map(checkClientUrl),
-    onProblem: withoutRepetitions((sentence) => output.note(sentence, "yellow")),
+    onProblem: withoutRepetitions((message) => output.note(message, "yellow")),
   });
   if (output.isJson) await output.json({ listen: proxy.url, url, group: connection.group });
   else await output.line(`Serving ${connection.name} on ${proxy.url}`);
@@ -73,11 +73,11 @@ function checkClientUrl(url: string): string {
   throw new CliError(`${JSON.stringify(url)} is not an address such as https://10.0.0.1:2379.`, exitCode.usage);
 }
 
-function withoutRepetitions(print: (sentence: string) => void): (sentence: string) => void {
-  let last = { sentence: "", atMs: 0 };
-  return (sentence) => {
-    if (sentence === last.sentence && performance.now() - last.atMs < repeatAfterMs) return;
-    last = { sentence, atMs: performance.now() };
-    print(sentence);
+function withoutRepetitions(print: (message: string) => void): (message: string) => void {
+  let last = { message: "", atMs: 0 };
+  return (message) => {
+    if (message === last.message && performance.now() - last.atMs < repeatAfterMs) return;
+    last = { message, atMs: performance.now() };
+    print(message);
   };
 }

@@ -6,7 +6,7 @@ import { movedKey } from "../../kv/companions.ts";
 import { isCarried, privateKindOf, rulesOf } from "../../kv/private-keys.ts";
 import { jsonOf, maxKeyBytes, maxStoredValueBytes, maxValueBytes, textOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, endBy, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
-import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
 import { type FileChoices, type FileRecord, OpenQuestion } from "../files/record.ts";
@@ -144,10 +144,10 @@ async function readWithAnswers(
 }
 
 function warnOfLoss(records: readonly FileRecord[], output: Output): void {
-  const warn = (sign: (record: FileRecord) => boolean, sentence: string): void => {
+  const warn = (sign: (record: FileRecord) => boolean, message: string): void => {
     const found = records.filter(sign);
     if (found.length > 0) {
-      output.note(`${plural(found.length, "key")}, from line ${found[0]?.line} on: ${sentence}`, "yellow");
+      output.note(`${plural(found.length, "key")}, from line ${found[0]?.line} on: ${message}`, "yellow");
     }
   };
   warn(({ ttlMs }) => ttlMs === 0, "the key has expired, so it is skipped.");
@@ -291,14 +291,14 @@ async function write(
 function errorOf(failures: readonly Failure[], share: string, hasStored: boolean, { connection }: Context): unknown {
   const [{ error, line } = { error: undefined }] = failures.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0));
   const mayHaveMore = failures.some((failure) => exitCodeOf(failure.error) === exitCode.ambiguous);
-  const sentence = `${line === undefined ? "" : `Line ${line}: `}${sentenceOf(error)}`;
-  if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, sentence) : error;
+  const message = `${line === undefined ? "" : `Line ${line}: `}${messageOf(error)}`;
+  if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, message) : error;
   const outcome = `${mayHaveMore ? "At least " : ""}${share} had been stored in ${connection.name}.`;
   const code = error instanceof RaftError ? error.code : "failed";
   // A repetition would reach a successor of the group.
   return new PartlyDone(
     code,
-    sentence,
+    message,
     code === "group_deleted" ? outcome : `${outcome} Fix the cause, and repeat the command.`,
   );
 }

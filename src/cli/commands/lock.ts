@@ -89,7 +89,7 @@ async function hold(
   const waiting = new AbortController();
   const stopWaiting = (): void => waiting.abort();
   interrupted.addEventListener("abort", stopWaiting);
-  const warn = (sentence: string): void => context.output.note(sentence, "yellow");
+  const warn = (message: string): void => context.output.note(message, "yellow");
   const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal, warn };
   const endWait = startElapsed(`waiting for ${name}`);
   const body = async (ownership: Ownership): Promise<void> => {
@@ -120,8 +120,8 @@ async function stay(
   interrupted: AbortSignal,
   { output }: Context,
 ): Promise<void> {
-  const sentence = kind === "lock" ? `${name} is locked` : `this process leads ${name}`;
-  await (output.isJson ? output.json({ name, token }) : output.line(`${sentence}, token ${token}`));
+  const message = kind === "lock" ? `${name} is locked` : `this process leads ${name}`;
+  await (output.isJson ? output.json({ name, token }) : output.line(`${message}, token ${token}`));
   const ended = AbortSignal.any([tenure.lost, interrupted]);
   if (!ended.aborted) await new Promise((resolve) => ended.addEventListener("abort", resolve, { once: true }));
 }

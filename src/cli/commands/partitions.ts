@@ -3,7 +3,7 @@
 import { RaftError } from "../../client/index.ts";
 import { partitionName } from "../../client/base/partition-name.ts";
 import { maxPartitions } from "../../client/base/partitions.ts";
-import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { Progress } from "../terminal/progress.ts";
 
 const concurrentGroups = 4;
@@ -34,7 +34,7 @@ export async function mapPartitions<Result>(
   const attempt = (group: string): Promise<Result> =>
     work(group).catch((error: unknown) => {
       if (!(error instanceof RaftError || error instanceof CliError)) throw error;
-      throw new CliError(`${group}: ${sentenceOf(error)}`, exitCodeOf(error), "Repeat the command to continue.");
+      throw new CliError(`${group}: ${messageOf(error)}`, exitCodeOf(error), "Repeat the command to continue.");
     });
   try {
     while (rest.length > 0) {

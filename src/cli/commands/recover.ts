@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../support/group-id.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
@@ -188,8 +188,8 @@ async function addVoters(context: Context, groupId: string | null, { add = [], d
     return changes.length > 0 || members.some(({ promoting }) => promoting) ? changes : null;
   }).catch((error: unknown) => {
     if (!(error instanceof RaftError || error instanceof CliError)) throw error;
-    const sentence = `The group is recovered, but its new voters are missing. ${sentenceOf(error)}`;
-    throw new CliError(sentence, exitCode.ambiguous, "Repeat the command, with other regions if one does not respond.");
+    const message = `The group is recovered, but its new voters are missing. ${messageOf(error)}`;
+    throw new CliError(message, exitCode.ambiguous, "Repeat the command, with other regions if one does not respond.");
   });
   await reportStep(context, { step: "finished", add: ids }, `added the voters ${ids.join(", ")}`);
 }

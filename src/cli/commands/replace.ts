@@ -32,9 +32,9 @@ export function addReplaceCommands(members: Command): void {
         const begun = findSuccessor(present, old);
         isKnown ||= (leaving ?? begun) !== undefined;
         if (leaving === undefined) {
-          const sentence =
+          const message =
             begun === undefined ? `${old} is not a member` : `${old} is gone, and ${begun.id} is a ${begun.role}`;
-          if (begun !== undefined || allGroups === true) await reportStep(context, { step: "none" }, sentence);
+          if (begun !== undefined || allGroups === true) await reportStep(context, { step: "none" }, message);
           return;
         }
         await move(context, { old: leaving, by: successorIn(old, region ?? (begun ?? leaving).location_hint) }, dryRun);

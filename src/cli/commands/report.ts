@@ -14,8 +14,8 @@ import { visible } from "../terminal/visible.ts";
 const parts: Readonly<Record<string, (admin: RaftAdmin, timeoutMs: number) => Promise<unknown>>> = {
   worker: async (admin, timeoutMs): Promise<unknown> =>
     await (await admin.request("/v1/deployment/report", { signal: AbortSignal.timeout(timeoutMs) })).json(),
-  health: async (admin, timeoutMs) => withoutSentences(await admin.health({ timeoutMs })),
-  status: async (admin) => withoutSentences(await admin.status()),
+  health: async (admin, timeoutMs) => withoutMessages(await admin.health({ timeoutMs })),
+  status: async (admin) => withoutMessages(await admin.status()),
   metrics: async (admin) => (await admin.metrics()).split("\n").filter((line) => line.startsWith("durable_raft_")),
 };
 const partsOfStore = new Set(["status", "metrics"]);
@@ -66,12 +66,12 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
 }
 
 /** A sentence in a status can quote the error of a node, and that can quote data. The codes beside it say what is wrong. */
-function withoutSentences(status: object): unknown {
-  const isSentence = (name: string, value: unknown): boolean =>
+function withoutMessages(status: object): unknown {
+  const isMessage = (name: string, value: unknown): boolean =>
     typeof value === "string" && name !== "version" && (name === "problem" || /\s/.test(value));
   const keep = (name: string, value: unknown): unknown => {
     if (name === "paused" && typeof value === "object" && value !== null) return { ...value, reason: undefined };
-    return isSentence(name, value) ? undefined : value;
+    return isMessage(name, value) ? undefined : value;
   };
   return JSON.parse(JSON.stringify(status, keep));
 }

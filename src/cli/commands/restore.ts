@@ -8,7 +8,7 @@ import { parsePartition } from "../../client/base/partition-name.ts";
 import { partitionIndex } from "../../client/base/partitions.ts";
 import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { withFile } from "../files/paths.ts";
 import { canAsk, confirm, receivesInput } from "../input.ts";
 import { Attempts } from "../restore/attempts.ts";
@@ -432,12 +432,12 @@ async function checkUnnamedTarget(
 ): Promise<void> {
   const saved = (await scopeOfFile(path))?.group;
   if (saved === undefined || saved === connection.group || storeOf(saved) === connection.group) return;
-  const sentence = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
+  const message = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
   const advice = `Name the target: --into ${storeOf(saved)} or --into ${connection.group}.`;
-  if (saved === "_system") throw new CliError(sentence, exitCode.usage, advice);
+  if (saved === "_system") throw new CliError(message, exitCode.usage, advice);
   const isAsked = canAsk() && dryRun !== true && yes !== true;
-  if (isAsked) await confirm(`${sentence} Its keys may replace those of that group.`, yes);
-  else output.note(`${sentence} ${advice}`, "yellow");
+  if (isAsked) await confirm(`${message} Its keys may replace those of that group.`, yes);
+  else output.note(`${message} ${advice}`, "yellow");
 }
 
 /**
@@ -462,10 +462,10 @@ async function confirmExact(
   const isMoved = prefix !== (only ?? "");
   const backup = `${keysOf(only ?? "")} in the backup of ${from}`;
   const name = (partitions === 0 ? "" : `the ${partitions} partitions of `) + target.connection.name;
-  const sentence = isMoved
+  const message = isMoved
     ? `This replaces ${keys} of ${name} by ${backup}.`
     : `This deletes ${keys} of ${name}, unless the backup of ${from} has them.`;
-  await confirm(sentence, yes);
+  await confirm(message, yes);
 }
 
 /** At a terminal, asks before a restore whose dry run has warnings. Without one, or with `--yes`, they come with the result. */
@@ -513,5 +513,5 @@ function explainDeletion(error: unknown, into: string): never {
   const partition = parsePartition(into);
   const words = partition === null ? into : `${partition.base} --partitions ${partition.count}`;
   const advice = `To bring it back, run \`raftctl group put ${words} --recreate\`, and then restore with --former.`;
-  throw new RaftError(error.code, `${sentenceOf(error)} ${advice}`, error);
+  throw new RaftError(error.code, `${messageOf(error)} ${advice}`, error);
 }

@@ -19,7 +19,7 @@ export function addRevertCommand(program: Command): void {
       const key = toKey(name, notation);
       warnOfOldTokens(context);
       await connection.run(async (store) => {
-        const written = await revertKey(store, key, revision, (sentence) => output.note(sentence, "yellow"));
+        const written = await revertKey(store, key, revision, (message) => output.note(message, "yellow"));
         await reportChange(
           context,
           written,

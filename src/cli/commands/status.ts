@@ -81,7 +81,7 @@ async function printStatus({ connection, output }: Context): Promise<void> {
   else {
     await output.table(rowsOf(status));
     // Programs read the table, so sentences go to standard error.
-    for (const one of status.health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
+    for (const one of status.health?.findings ?? []) output.note(messageOf(one), colourOf(one));
     if (output.isTerminal) for (const note of factsOf(status)) output.note(note);
   }
   requireLeader(status);
@@ -107,7 +107,7 @@ async function printPartitions(command: Command, partitions: readonly string[]):
         ago(backup?.age_ms ?? null),
       ];
       if (output.isJson) await output.json(status.response);
-      else for (const one of health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
+      else for (const one of health?.findings ?? []) output.note(messageOf(one), colourOf(one));
       requireLeader(status);
     });
   } finally {
@@ -121,7 +121,7 @@ function stateOf(isAvailable: boolean, activeLeader: string | null): string {
 }
 
 /** Tells an operator whether a deploy has reached all nodes. Returns undefined for a Worker without groups. */
-function releaseSentence({ version, groups, findings }: DeploymentHealth): string | undefined {
+function releaseMessage({ version, groups, findings }: DeploymentHealth): string | undefined {
   const nodes = groups.flatMap((group) => group.nodes);
   if (nodes.length === 0) return undefined;
   // The id of the deploy follows the plus sign.
@@ -156,8 +156,8 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
       await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
       noteLeftBehind(found?.classes ?? [], output);
     }
-    for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
-    const release = releaseSentence(health);
+    for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${messageOf(one)}`, colourOf(one));
+    const release = releaseMessage(health);
     if (release !== undefined) output.note(release);
     const { written, allowed = written, newest, can_raise: canRaise, unasked = [] } = health.format ?? {};
     if (written !== allowed) {
@@ -176,7 +176,7 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
   if (down.length > 0) throw new CliError(`These groups are unavailable: ${down.join(", ")}.`, exitCode.unavailable);
 }
 
-const sentenceOf = ({ text, advice }: Finding): string => `${text} ${advice}`;
+const messageOf = ({ text, advice }: Finding): string => `${text} ${advice}`;
 const colourOf = ({ level }: Finding): "red" | "yellow" => (level === "critical" ? "red" : "yellow");
 
 function ago(ms: number | null): string {
@@ -207,7 +207,7 @@ async function followStatus({ connection, output }: Context, intervalMs: number)
       const problems = status.nodes
         .filter(({ problem }) => problem !== "")
         .map(({ id, problem }) => `${id}: ${problem}`);
-      const notes = [...problems, ...(status.health?.findings ?? []).map(sentenceOf), ...factsOf(status)];
+      const notes = [...problems, ...(status.health?.findings ?? []).map(messageOf), ...factsOf(status)];
       const lines = [summary, "", ...output.formatTable(rows), ...(notes.length > 0 ? [""] : [])];
       return { lines, notes: notes.map((note) => visible(note)), intervalMs, isIdle: status.isIdle };
     });

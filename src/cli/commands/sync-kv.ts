@@ -51,9 +51,9 @@ export function addSyncKvCommand(program: Command): void {
 async function syncKv(context: Context, namespace: string, flags: SyncFlags): Promise<void> {
   const { connection, output } = context;
   const { prefix = "", back = false, dryRun = false, overwrite = false, keepExisting = false } = flags;
-  const warn: Warn = (sentence) => {
+  const warn: Warn = (message) => {
     clearProgress();
-    output.note(sentence, "yellow");
+    output.note(message, "yellow");
   };
   const api = apiOf(namespace, flags, warn);
   const move = { namespace, group: connection.group, prefix };

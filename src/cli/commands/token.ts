@@ -15,7 +15,7 @@ import type {
 } from "../../client/index.ts";
 import { collect } from "../check-options.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { formatBytes, formatCount } from "../terminal/format.ts";
 import { surviveOutputErrors } from "../terminal/stdout.ts";
 
@@ -138,8 +138,8 @@ function optionsOf({ disconnect }: Disconnecting, { connection }: Context): Disc
 /** @param command disconnects again and changes nothing else */
 function requireDisconnected({ unreached = [] }: Disconnection, command: string): void {
   if (unreached.length === 0) return;
-  const sentence = `The token may still have connections to ${unreached.join(", ")}.`;
-  throw new CliError(sentence, exitCode.ambiguous, `To try again: raftctl ${command} --disconnect`);
+  const message = `The token may still have connections to ${unreached.join(", ")}.`;
+  throw new CliError(message, exitCode.ambiguous, `To try again: raftctl ${command} --disconnect`);
 }
 
 async function listTokens(admin: RaftAdmin): Promise<readonly Token[]> {
@@ -214,7 +214,7 @@ async function printSecret(created: TokenWithSecret, { output }: Context): Promi
   surviveOutputErrors();
   await (output.isJson ? output.json(created) : output.line(created.token)).catch((error: unknown) => {
     const advice = `The secret is lost. For another one: raftctl token rotate ${id}`;
-    throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, advice);
+    throw new CliError(`The output cannot be written: ${messageOf(error)}`, exitCode.output, advice);
   });
 }
 

@@ -58,8 +58,8 @@ async function runJson(
   }
   const response = await connection.administer((admin) => admin.request("txn", { method: "POST", body }));
   const text = await response.text().catch((error: unknown) => {
-    const sentence = `${connection.settings.url} did not send a complete response.`;
-    throw new RaftError("unreachable", sentence, { ambiguous: true, cause: error });
+    const message = `${connection.settings.url} did not send a complete response.`;
+    throw new RaftError("unreachable", message, { ambiguous: true, cause: error });
   });
   const result = decoded(true, () => jsonWith<{ readonly succeeded: boolean }>(text, "succeeded"));
   await output.json({ ...result, group: connection.group });

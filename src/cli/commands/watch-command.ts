@@ -8,24 +8,24 @@ import { delimiter, join, resolve } from "node:path";
 import spawn from "cross-spawn";
 import type { Change } from "../../client/index.ts";
 import type { SpanFlags } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 
 /** @param line all words of the command line, because commander drops the `--` */
 export function splitOperands(
   operands: readonly string[],
   line: readonly string[],
   { prefix, fromKey }: SpanFlags,
-  warn: (sentence: string) => void,
+  warn: (message: string) => void,
 ): { readonly keys: readonly string[]; readonly command: readonly string[] } {
   const after = line.includes("--") ? line.slice(line.indexOf("--") + 1) : [];
   const [program = "-"] = after;
   // Keys that begin with a dash follow `--`, too.
   let command = program.startsWith("-") || after.length === operands.length ? [] : after;
   if (command.length > 0 && !isProgram(program)) {
-    const sentence = `The command ${program} was not found`;
-    if (operands.length > 2 || prefix === true || fromKey === true) throw new CliError(`${sentence}.`, exitCode.usage);
+    const message = `The command ${program} was not found`;
+    if (operands.length > 2 || prefix === true || fromKey === true) throw new CliError(`${message}.`, exitCode.usage);
     // Up to 0.3.0, this word was always a key.
-    warn(`${sentence}, so this watches the keys from ${operands[0]} to ${program}. For a range, leave out the --.`);
+    warn(`${message}, so this watches the keys from ${operands[0]} to ${program}. For a range, leave out the --.`);
     command = [];
   }
   const keys = operands.slice(0, operands.length - command.length);
@@ -48,7 +48,7 @@ export async function runFor(
   { type, entry }: Change,
   [program = "", ...words]: readonly string[],
   signal: AbortSignal,
-  warn: (sentence: string) => void,
+  warn: (message: string) => void,
 ): Promise<void> {
   const env = {
     ...process.env,
@@ -78,7 +78,7 @@ export async function runFor(
     });
   } catch (error) {
     if (signal.aborted) return;
-    throw new CliError(`${program} failed at revision ${entry.modRevision}: ${sentenceOf(error)}.`, exitCode.refused);
+    throw new CliError(`${program} failed at revision ${entry.modRevision}: ${messageOf(error)}.`, exitCode.refused);
   }
 }
 

@@ -33,7 +33,7 @@ export function addWatchCommands(program: Command): void {
     .action(async () => {
       const context = contextOf(watch);
       const flags = watch.opts<WatchFlags>();
-      const warn = (sentence: string): void => context.output.note(sentence, "yellow");
+      const warn = (message: string): void => context.output.note(message, "yellow");
       const { keys, command } = splitOperands(watch.args, process.argv, flags, warn);
       const [key, end] = keys;
       const span: Span = key === undefined ? { all: true } : spanOf(key, end, flags, context.notation);

@@ -23,7 +23,7 @@ import {
   spanOf,
   untilInterrupted,
 } from "../context.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { hasRoundedNumber } from "../files/record.ts";
 import { canAsk, confirm, readPath } from "../input.ts";
 import { keepsDigits, parseWithDigits } from "../raft-json.ts";
@@ -159,7 +159,7 @@ export function addWriteCommands(program: Command): void {
             // The rest of the value would keep the process alive.
             endBy(signal);
           }
-          throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, outcome);
+          throw new CliError(`The output cannot be written: ${messageOf(error)}`, exitCode.output, outcome);
         }
       });
     });
@@ -220,12 +220,12 @@ async function takeEntry(key: Uint8Array, store: Store): Promise<Taken> {
 /** Undoes a `take` whose value could not be delivered. Returns the outcome for the user. */
 async function putBack(entry: Entry, deletion: number, store: Store): Promise<string> {
   try {
-    const sentences = ["The key was put back."];
-    await store.putBack(entry, deletion, (sentence) => sentences.push(sentence));
-    return sentences.join("\n");
+    const messages = ["The key was put back."];
+    await store.putBack(entry, deletion, (message) => messages.push(message));
+    return messages.join("\n");
   } catch (error) {
     const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}, unless that is compacted.`;
-    return `The key was deleted, and putting it back failed: ${sentenceOf(error)}\n${rescue(entry)} ${advice}`;
+    return `The key was deleted, and putting it back failed: ${messageOf(error)}\n${rescue(entry)} ${advice}`;
   }
 }
 
@@ -237,7 +237,7 @@ function rescue(entry: Entry): string {
     writeFileSync(path, `${JSON.stringify({ key, key_encoding, value, encoding, content_type, metadata })}\n`);
     return `\`raftctl restore ${path}\` brings it back${entry.lease === null ? "" : ", without its TTL"}.`;
   } catch (error) {
-    return `It cannot be saved to a file: ${sentenceOf(error)}`;
+    return `It cannot be saved to a file: ${messageOf(error)}`;
   }
 }
 
@@ -265,7 +265,7 @@ async function explainNumber(error: unknown, store: Store, key: Uint8Array): Pro
   const text = textOf(results[0]?.entries[0]?.value ?? new Uint8Array()) ?? "";
   if (text === text.trim() || !/^-?\d+$/.test(text.trim())) return error;
   const cause = `It is ${JSON.stringify(text)}, with a newline or a space. printf writes a number without one.`;
-  return new RaftError(error.code, `${sentenceOf(error)} ${cause}`);
+  return new RaftError(error.code, `${messageOf(error)} ${cause}`);
 }
 
 async function valueOf(

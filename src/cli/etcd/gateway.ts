@@ -107,8 +107,8 @@ export class EtcdGateway {
     const isBare = path === "maintenance/transfer-leadership" && typeof json === "object";
     if (isBare || (json?.["header"] ?? json?.["result"]) !== undefined) return json;
     if (json?.error !== undefined) throw refusalOf(json);
-    const sentence = `The response is not from etcd's API. Check the address, and any sign-in page or proxy in front of it.`;
-    throw new RaftError("unexpected_response", sentence, { ambiguous: writes });
+    const message = `The response is not from etcd's API. Check the address, and any sign-in page or proxy in front of it.`;
+    throw new RaftError("unexpected_response", message, { ambiguous: writes });
   }
 
   private async send(path: string, body: Json, signal: AbortSignal, writes: boolean): Promise<Response> {
@@ -158,8 +158,8 @@ export class EtcdGateway {
     const outcome = isTimeout ? "did not respond in time" : "could not be reached";
     // A refused connection has carried no request.
     const isRefused = cause instanceof Error && (cause.cause as { code?: string } | undefined)?.code === "ECONNREFUSED";
-    const sentence = networkFailure(this.server.url, cause) ?? `${this.server.url} ${outcome}.`;
-    return new RaftError("unreachable", sentence, { ambiguous: writes && !isRefused, cause });
+    const message = networkFailure(this.server.url, cause) ?? `${this.server.url} ${outcome}.`;
+    return new RaftError("unreachable", message, { ambiguous: writes && !isRefused, cause });
   }
 }
 
@@ -187,10 +187,10 @@ async function failureOf(response: Response, writes: boolean): Promise<RaftError
 function refusalOf({ error, message, code }: Refusal): RaftError {
   const inner = typeof error === "object" ? error : {};
   const text = message ?? inner.message ?? (typeof error === "string" ? error : "etcd refused the call.");
-  const sentence = text.replace(/^etcdserver: /, "");
+  const explanation = text.replace(/^etcdserver: /, "");
   const isLogin = /auth token|user name is empty|authentication failed/.test(text);
   const name = isLogin ? "unauthorized" : (codes[code ?? inner.grpc_code ?? 0] ?? "refused");
-  return new RaftError(/has been compacted/.test(text) ? "compacted" : name, sentence, {
+  return new RaftError(/has been compacted/.test(text) ? "compacted" : name, explanation, {
     ambiguous: /timed out/.test(text),
   });
 }

@@ -106,8 +106,8 @@ function warnOfMembers(doubt: CliError, { warn }: FileChoices): void {
 const asMembers = "--format object for a key with the name of each member";
 
 function ambiguous(reading: string, choice: string): CliError {
-  const sentence = `The object can be ${reading}, or a key and a value for each of its members.`;
-  return new CliError(sentence, exitCode.usage, `Choose ${choice}, and ${asMembers}.`);
+  const message = `The object can be ${reading}, or a key and a value for each of its members.`;
+  return new CliError(message, exitCode.usage, `Choose ${choice}, and ${asMembers}.`);
 }
 
 const pageFields = new Set(["items", "cursor", "revision"]);

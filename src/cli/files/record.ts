@@ -23,7 +23,7 @@ export interface FileChoices {
   /** Whether the user named the format, which overrides the file name. */
   readonly isFormatNamed?: boolean;
   /** Receives warnings about content that is suspicious but unambiguous. */
-  readonly warn?: (sentence: string) => void;
+  readonly warn?: (message: string) => void;
   /** Names or, without a header, numbers of columns. */
   readonly key?: string | undefined;
   readonly value?: string | undefined;
@@ -90,6 +90,6 @@ export function hasRoundedNumber(json: string): boolean {
   return tokens.some((token) => isRounded(token) || Math.abs(Number(token)) === Number.POSITIVE_INFINITY);
 }
 
-export function wrongFile(line: number, sentence: string, hint = ""): CliError {
-  return new CliError(`Line ${line}: ${sentence}`, exitCode.usage, hint);
+export function wrongFile(line: number, message: string, hint = ""): CliError {
+  return new CliError(`Line ${line}: ${message}`, exitCode.usage, hint);
 }

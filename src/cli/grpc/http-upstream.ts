@@ -24,7 +24,7 @@ export interface UpstreamOptions {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly tls?: SecureContextOptions | undefined;
   /** Called with the cause of a failure for which clients get only one of etcd's texts. */
-  readonly onProblem?: ((sentence: string) => void) | undefined;
+  readonly onProblem?: ((message: string) => void) | undefined;
 }
 
 /** workerd closes a connection that is idle for 5 seconds. A write that meets this moment would be in doubt. */

@@ -28,8 +28,8 @@ export function checkListener(address: string, certificates: Certificates | unde
   const [, bracketed, plain, port = ""] = /^(?:\[(.+)\]|([^:]+)):(\d{1,5})$/.exec(address) ?? [];
   const ip = bracketed ?? (plain === "localhost" ? "127.0.0.1" : (plain ?? ""));
   if (isIP(ip) !== (bracketed === undefined ? 4 : 6) || Number(port) > 65_535) {
-    const sentence = `${JSON.stringify(address)} is not an IP address with a port, such as 127.0.0.1:2379.`;
-    throw new CliError(sentence, exitCode.usage);
+    const message = `${JSON.stringify(address)} is not an IP address with a port, such as 127.0.0.1:2379.`;
+    throw new CliError(message, exitCode.usage);
   }
   if (!loopback.check(ip, bracketed === undefined ? "ipv4" : "ipv6") && certificates?.trustedCa === undefined) {
     const hint = "Listen on 127.0.0.1, or add --cert-file, --key-file and --trusted-ca-file.";

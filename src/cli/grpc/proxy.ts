@@ -12,7 +12,7 @@ import {
   type ServerUnaryCall,
   type StatusObject,
 } from "@grpc/grpc-js";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { CallQueue } from "./call-queue.ts";
 import { createAcceptor } from "./connections.ts";
 import { createProbeServer } from "./http-probes.ts";
@@ -94,10 +94,10 @@ class ProxyServer implements GrpcProxy {
       this.sockets.add(socket.on("close", () => this.sockets.delete(socket)));
     });
     await once(acceptor.listen(port, host.replace(/[[\]]/g, "")), "listening").catch((error: unknown) => {
-      const cause = /\bE[A-Z]{4,}\b/.exec(sentenceOf(error))?.[0] ?? sentenceOf(error);
+      const cause = /\bE[A-Z]{4,}\b/.exec(messageOf(error))?.[0] ?? messageOf(error);
       throw new CliError(`Cannot listen on ${listen}: ${cause}.`, exitCode.usage, "Name another address.");
     });
-    acceptor.on("error", (error) => this.options.onProblem?.(`A connection has failed: ${sentenceOf(error)}`));
+    acceptor.on("error", (error) => this.options.onProblem?.(`A connection has failed: ${messageOf(error)}`));
     const { port: bound } = acceptor.address() as AddressInfo;
     this.url = `${certificates === undefined ? "http" : "https"}://${host}:${bound}`;
   }
@@ -203,7 +203,7 @@ class ProxyServer implements GrpcProxy {
   private statusOf(error: unknown): StatusObject {
     if (error instanceof GrpcError) return wireStatus(error);
     if (this.stopping.signal.aborted) return this.statusOf(serverStopped());
-    this.options.onProblem?.(`A call has failed in the proxy: ${sentenceOf(error)}`);
+    this.options.onProblem?.(`A call has failed in the proxy: ${messageOf(error)}`);
     return wireStatus(new GrpcError(grpcCode.unknown, "etcdserver: internal error"));
   }
 }

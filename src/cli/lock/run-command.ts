@@ -6,7 +6,7 @@ import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 // On Windows, Node.js itself starts no `.cmd` file, such as npm.
 import spawn from "cross-spawn";
-import { CliError, sentenceOf } from "../exit.ts";
+import { CliError, messageOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
 import { type Guard, scanIntervalMs, startGuard } from "./guard.ts";
 import type { Ownership, Tenure } from "./hold.ts";
@@ -34,7 +34,7 @@ export interface RunOptions {
 
 /** An error of `raftctl` itself, which scripts can distinguish from those of the command. */
 export function failedBeforeCommand(error: unknown, code = lockFailed): CliError {
-  return new CliError(sentenceOf(error), code, error instanceof CliError ? error.hint : "");
+  return new CliError(messageOf(error), code, error instanceof CliError ? error.hint : "");
 }
 
 /** Returns the exit code of the command, when all of its processes have ended. */

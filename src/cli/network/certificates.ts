@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 
 interface TlsFlags {
   readonly cacert?: string;
@@ -18,7 +18,7 @@ export function readTls({ cacert, cert, certKey = cert }: TlsFlags): SecureConte
     createSecureContext({ cert: own, key });
   } catch (error) {
     throw new CliError(
-      `--cert and --cert-key must name a certificate and its key: ${sentenceOf(error)}`,
+      `--cert and --cert-key must name a certificate and its key: ${messageOf(error)}`,
       exitCode.usage,
     );
   }
@@ -29,6 +29,6 @@ export function readPem(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw new CliError(`${path} cannot be read: ${sentenceOf(error)}`, exitCode.usage);
+    throw new CliError(`${path} cannot be read: ${messageOf(error)}`, exitCode.usage);
   }
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isTransient } from "../../client/base/errors.ts";
 import { RaftError } from "../../client/index.ts";
 import { type Context, untilInterrupted } from "../context.ts";
-import { PartlyDone, sentenceOf } from "../exit.ts";
+import { PartlyDone, messageOf } from "../exit.ts";
 
 /** An interrupted request is attempted this often, and resumes where it stopped. */
 const maxAttempts = 5;
@@ -52,12 +52,12 @@ export class Attempts {
     const failure = error instanceof RaftError ? error : undefined;
     // A dry run writes nothing, wherever its connection breaks.
     if (!this.mayHaveWritten) {
-      return failure?.ambiguous === true ? new RaftError(failure.code, sentenceOf(failure)) : error;
+      return failure?.ambiguous === true ? new RaftError(failure.code, messageOf(failure)) : error;
     }
     const code = failure?.code ?? "unreachable";
     // A retry would be refused again, or reach a successor of the group.
     const isFinal = code === "idempotency_key_reused" || code === "group_deleted";
-    return new PartlyDone(code, sentenceOf(error), isFinal ? "" : incomplete(this.id));
+    return new PartlyDone(code, messageOf(error), isFinal ? "" : incomplete(this.id));
   }
 }
 

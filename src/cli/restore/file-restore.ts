@@ -6,7 +6,7 @@ import { firstWriteKeys } from "../../backup/format/entry.ts";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import { importOptionsOf, type RestoreFlags } from "../commands/backup-file.ts";
 import type { Context } from "../context.ts";
-import { sentenceOf } from "../exit.ts";
+import { messageOf } from "../exit.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -127,7 +127,7 @@ class FileRestore {
         .catch((error: unknown) => {
           // The server counts only the keys of this part.
           throw error instanceof RaftError
-            ? new RaftError(error.code, sentenceOf(error).replace(/ \d+ keys were already imported\./, ""), error)
+            ? new RaftError(error.code, messageOf(error).replace(/ \d+ keys were already imported\./, ""), error)
             : error;
         });
   }

@@ -100,6 +100,6 @@ export async function reportRestore(
   }
   const isWrong = flags.keepExisting !== true && (differing > 0 || (flags.exact === true && extra > 0));
   if (!isWrong) return;
-  const sentence = `The restore finished, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
-  throw new CliError(sentence, exitCode.ambiguous);
+  const message = `The restore finished, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
+  throw new CliError(message, exitCode.ambiguous);
 }

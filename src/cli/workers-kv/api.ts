@@ -1,7 +1,7 @@
 /** Sends requests to Cloudflare's REST API within its rate limits. */
 
 import { warnOfPlainText } from "../../client/base/arguments.ts";
-import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CliError, exitCode, messageOf } from "../exit.ts";
 import { networkFailure } from "../network/failure.ts";
 import { parseResponse } from "../raft-json.ts";
 import { formatDuration } from "../terminal/format.ts";
@@ -37,11 +37,11 @@ interface Envelope<Result> {
 export class CloudflareApi {
   private readonly url: string;
   private readonly token: string;
-  private readonly warn: (sentence: string) => void;
+  private readonly warn: (message: string) => void;
   private sentMs: number[] = [];
   private resumeMs = 0;
 
-  constructor(url: string, token: string, warn: (sentence: string) => void) {
+  constructor(url: string, token: string, warn: (message: string) => void) {
     warnOfPlainText(url, "raftctl");
     this.url = url;
     this.token = token;
@@ -54,7 +54,7 @@ export class CloudflareApi {
       await this.waitForTurn();
       const reply = await this.sendOnce(method, path, body).catch((error: unknown) => {
         if (attempt < maxAttempts) return;
-        const cause = networkFailure(this.url, error) ?? sentenceOf((error as Error).cause ?? error);
+        const cause = networkFailure(this.url, error) ?? messageOf((error as Error).cause ?? error);
         throw new CliError(`Cloudflare's API could not be reached: ${cause}`, exitCode.unavailable);
       });
       if (reply !== undefined && isQuotaSpent(reply)) throw failureOf(reply);
@@ -110,16 +110,16 @@ export function failureOf(reply: Reply): CliError {
   const reason = parse(reply)
     ?.errors?.map(({ message }) => message)
     .join("; ");
-  const sentence = `Cloudflare's API returned ${reply.status}: ${reason ?? "an unexpected response"}`;
+  const message = `Cloudflare's API returned ${reply.status}: ${reason ?? "an unexpected response"}`;
   if (isQuotaSpent(reply)) {
     const advice =
       "The daily quota of Workers KV is used up. To resume, run the command again after 00:00 UTC, or on a paid plan.";
-    return new CliError(sentence, isTransient(reply) ? exitCode.unavailable : exitCode.refused, advice);
+    return new CliError(message, isTransient(reply) ? exitCode.unavailable : exitCode.refused, advice);
   }
-  if (isTransient(reply)) return new CliError(sentence, exitCode.unavailable, "Run the command again to resume.");
+  if (isTransient(reply)) return new CliError(message, exitCode.unavailable, "Run the command again to resume.");
   const hint =
     "Check the ids of the account and the namespace. CLOUDFLARE_API_TOKEN needs Workers KV Storage Read, or Write for --back.";
-  return new CliError(sentence, [401, 403].includes(reply.status) ? exitCode.denied : exitCode.refused, hint);
+  return new CliError(message, [401, 403].includes(reply.status) ? exitCode.denied : exitCode.refused, hint);
 }
 
 function parse({ body }: Reply): Envelope<unknown> | undefined {

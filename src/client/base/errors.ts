@@ -35,8 +35,8 @@ export class RaftError extends Error {
   readonly facts: Readonly<Record<string, unknown>>;
 
   /** The message is the code, a colon and a sentence. @hidden */
-  constructor(code: string, sentence: string, { ambiguous = false, facts = {}, cause }: ErrorDetails = {}) {
-    super(`${code}: ${sentence}`, cause === undefined ? undefined : { cause });
+  constructor(code: string, message: string, { ambiguous = false, facts = {}, cause }: ErrorDetails = {}) {
+    super(`${code}: ${message}`, cause === undefined ? undefined : { cause });
     this.code = code;
     this.ambiguous = ambiguous;
     this.facts = facts;
@@ -48,7 +48,7 @@ export function hasCode(error: unknown, ...codes: string[]): error is RaftError 
 }
 
 /** The message without its code. */
-export function sentenceOf({ code, message }: RaftError): string {
+export function messageOf({ code, message }: RaftError): string {
   return message.slice(code.length + 2);
 }
 
@@ -83,8 +83,8 @@ export function endedError(signal: AbortSignal | undefined, ambiguous: boolean):
   const cause: unknown = signal?.reason;
   const isTimeout = cause === undefined || (cause instanceof Error && cause.name === "TimeoutError");
   const outcome = ambiguous ? " The write may have taken effect." : "";
-  const sentence = isTimeout ? "There was no response in time." : "The call was aborted.";
-  return new RaftError(isTimeout ? "timeout" : "aborted", sentence + outcome, { ambiguous, cause });
+  const message = isTimeout ? "There was no response in time." : "The call was aborted.";
+  return new RaftError(isTimeout ? "timeout" : "aborted", message + outcome, { ambiguous, cause });
 }
 
 /**
@@ -95,8 +95,8 @@ export function endedError(signal: AbortSignal | undefined, ambiguous: boolean):
 export function withEarlier(error: RaftError, earlier: unknown): RaftError {
   if (typeof earlier !== "string") return error;
   const { code, ambiguous, facts, cause } = error;
-  const sentence = `${sentenceOf(error)} An earlier attempt failed with ${earlier}`;
-  return new RaftError(code, sentence, { ambiguous, cause, facts: { ...facts, earlier } });
+  const message = `${messageOf(error)} An earlier attempt failed with ${earlier}`;
+  return new RaftError(code, message, { ambiguous, cause, facts: { ...facts, earlier } });
 }
 
 /**
@@ -109,8 +109,8 @@ export function errorOf(
   rename = inCallerNames,
 ): RaftError {
   const namesField = code === "invalid_body" || (code === "too_large" && /\.(?:value|to) must/.test(String(message)));
-  const sentence = namesField ? rename(String(message)) : String(message);
-  return new RaftError(String(code), sentence, { ambiguous: ambiguous === true, facts });
+  const text = namesField ? rename(String(message)) : String(message);
+  return new RaftError(String(code), text, { ambiguous: ambiguous === true, facts });
 }
 
 /** The API names fields in its own way, such as `then[0].put.content_type`. */

@@ -46,8 +46,8 @@ export class CollectionKeys {
     if (this.#type !== "number") return text;
     const number = /^-\d+$/.test(text) ? Number(BigInt(text.slice(1)) - complement) : Number(text);
     if (Number.isSafeInteger(number) && sortable(number) === text) return number;
-    const sentence = `The key ${shown(stored)} was not written with \`keyType: "number"\`, which stores ${digits} digits. Put its value through this collection, and delete the old key.`;
-    return new RaftError("invalid_stored_value", sentence, { facts: { key: stored, field: "", issues: [] } });
+    const message = `The key ${shown(stored)} was not written with \`keyType: "number"\`, which stores ${digits} digits. Put its value through this collection, and delete the old key.`;
+    return new RaftError("invalid_stored_value", message, { facts: { key: stored, field: "", issues: [] } });
   }
 
   /** The range of a list. */

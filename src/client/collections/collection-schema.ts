@@ -176,9 +176,9 @@ export class KeySchema {
     const issues = found.map(({ path, message }) => ({ field: pathText(path), message }));
     const { field = "", message = "" } = issues[0] ?? {};
     const subject = `The ${stored ? "stored" : "new"} value of ${JSON.stringify(this.#key)}`;
-    const sentence = `${subject} is invalid${field && ` in \`${field}\``}: ${message}`;
+    const text = `${subject} is invalid${field && ` in \`${field}\``}: ${message}`;
     const facts = { key: this.#key, field, issues };
-    return new RaftError(stored ? "invalid_stored_value" : "invalid_value", sentence, { facts, cause });
+    return new RaftError(stored ? "invalid_stored_value" : "invalid_value", text, { facts, cause });
   }
 }
 

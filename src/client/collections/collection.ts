@@ -282,7 +282,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   ): Promise<Output> {
     checkArguments({ work: modify });
     const schema = this.schemaOf(key, standard);
-    const report = (sentence: string): void => warnOfCollection(this.prefix, sentence);
+    const report = (message: string): void => warnOfCollection(this.prefix, message);
     const json = await update(this.keys.stored(key), (entry) => updatedJson(schema, entry, modify, report), options);
     return (json === undefined ? undefined : await schema.decode(json)) as Output;
   }

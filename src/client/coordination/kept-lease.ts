@@ -294,8 +294,8 @@ export class Keeper {
 
   #lose(cause?: RaftError): void {
     if (this.#lost !== undefined) return;
-    const sentence = "The lease was lost before the work was done.";
-    this.#lost = new RaftError(this.#kept.lost, sentence, { ambiguous: true, cause });
+    const message = "The lease was lost before the work was done.";
+    this.#lost = new RaftError(this.#kept.lost, message, { ambiguous: true, cause });
     this.#end.abort(this.#lost);
   }
 }

@@ -4,7 +4,7 @@ import type { Api } from "../transport/api.ts";
 import { checkArguments, checkCounts, checked, warn } from "../base/arguments.ts";
 import { textOf } from "../base/bytes.ts";
 import { prefixOf } from "./coordination.ts";
-import { isTransient, RaftError, sentenceOf } from "../base/errors.ts";
+import { isTransient, RaftError, messageOf } from "../base/errors.ts";
 import { jsonText } from "../base/json.ts";
 import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
 import { pause } from "../base/limit.ts";
@@ -130,8 +130,8 @@ async function store(
       }
     }
     if (!(isRate || code === "store_full") || Date.now() >= endMs) {
-      const sentence = `The work has run, but that could not be recorded, so it may run again. ${sentenceOf(error)}`;
-      throw new RaftError(code, sentence, { ambiguous: true, facts, cause: error });
+      const message = `The work has run, but that could not be recorded, so it may run again. ${messageOf(error)}`;
+      throw new RaftError(code, message, { ambiguous: true, facts, cause: error });
     }
     await pause(retryMs, undefined);
   }

@@ -72,11 +72,11 @@ export function endOf(waitMs: unknown = Infinity): number {
   return Date.now() + Number(waitMs);
 }
 
-function workOrThrow<Result>(work: Work<Result>, code: string, sentence: string): Outcomes<Result> {
+function workOrThrow<Result>(work: Work<Result>, code: string, message: string): Outcomes<Result> {
   return {
     held: (place) => work(place),
     refused(ahead) {
-      throw new RaftError(code, sentence, { facts: { ahead } });
+      throw new RaftError(code, message, { facts: { ahead } });
     },
   };
 }

@@ -3,7 +3,7 @@
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, writeOptions } from "../base/arguments.ts";
 import { bytesOf, toBase64 } from "../base/bytes.ts";
-import { RaftError, sentenceOf } from "../base/errors.ts";
+import { RaftError, messageOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
 import { isObject, jsonText } from "../base/json.ts";
 import type { Bytes, WriteOptions } from "../base/types.ts";
@@ -103,7 +103,7 @@ function after(keys: number): (error: unknown) => never {
     // A repetition would reach a successor of the group, or stop at the same key or revision.
     const isFinal = ["group_deleted", "invalid_key", "compacted"].includes(error.code);
     const advice = isFinal ? "" : " Retry the call to continue.";
-    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}.${advice}`;
-    throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
+    const message = `${messageOf(error)} Keys done so far: ${keys}.${advice}`;
+    throw new RaftError(error.code, message, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
   };
 }

@@ -12,7 +12,7 @@ import {
   writeOptions,
 } from "../base/arguments.ts";
 import { checkValueBytes, fieldsOf, isBytes, lengthOf, snapshot } from "../base/bytes.ts";
-import { hasCode, RaftError, sentenceOf } from "../base/errors.ts";
+import { hasCode, RaftError, messageOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith, lineError } from "../transport/http.ts";
 import {
   isObject,
@@ -152,9 +152,9 @@ const positionalFields = /^(?:key|keyEncoding|value|encoding|by|prefix|start|end
 /** The caller wrote no transaction, so the error must not name a path within one. */
 export function withoutPath(error: unknown): never {
   if (!hasCode(error, "invalid_body", "too_large")) throw error;
-  const [, keyRule] = /^(?:Line \d+)?\S*(?:\.key|keys\[\d+\]) (must be 1 to .*)/.exec(sentenceOf(error)) ?? [];
+  const [, keyRule] = /^(?:Line \d+)?\S*(?:\.key|keys\[\d+\]) (must be 1 to .*)/.exec(messageOf(error)) ?? [];
   if (keyRule !== undefined) throw new RaftError("invalid_key", `A key ${keyRule}`, error);
-  const sentence = sentenceOf(error)
+  const message = messageOf(error)
     .replace(/^Line \d+\S*\.txn\.(?=success|if)/, "")
     .replace(/^Line \d+(?=\.(?:put|get|delete|increment))/, "success[0]")
     .replace(/^success\[0\]\.\w+ has an unknown field (.*): use (.*)\./, (_, name: string, fields: string) => {
@@ -165,7 +165,7 @@ export function withoutPath(error: unknown): never {
     .replace(/^success\[0\]\./, "")
     .replace(/^if\[0\]\.to/, "`ifRevision`")
     .replace(/^A batch .*/, "A transaction can have at most 1800000 bytes of keys and values. Split it.");
-  throw new RaftError(error.code, sentence, error);
+  throw new RaftError(error.code, message, error);
 }
 
 export async function batch(
@@ -242,8 +242,8 @@ export function comparesOf(
 
 function preconditionFailed(result: OperationResult<ClientEntry> | undefined): RaftError {
   const [entry] = result?.kind === "get" ? result.entries : [];
-  const sentence = entry === undefined ? "There is no such key." : `The key's revision is ${entry.modRevision}.`;
-  return new RaftError("precondition_failed", sentence, { facts: { mod_revision: entry?.modRevision ?? null } });
+  const message = entry === undefined ? "There is no such key." : `The key's revision is ${entry.modRevision}.`;
+  return new RaftError("precondition_failed", message, { facts: { mod_revision: entry?.modRevision ?? null } });
 }
 
 /** Whether the transaction has a write, on either path. One that only reads needs no idempotency key. */

@@ -8,7 +8,7 @@ import {
   isTransient,
   isUnserved,
   RaftError,
-  sentenceOf,
+  messageOf,
   withEarlier,
 } from "../base/errors.ts";
 import { isObject, type JsonObject, parseJson } from "../base/json.ts";
@@ -150,7 +150,7 @@ function isOver(signal: AbortSignal | undefined, endMs: number): boolean {
 /** Marks an error as ambiguous if an earlier attempt may have taken effect. */
 export function withAmbiguity(error: RaftError, ambiguous: boolean): RaftError {
   if (!ambiguous || error.ambiguous) return error;
-  return new RaftError(error.code, sentenceOf(error), { ambiguous: true, facts: error.facts, cause: error.cause });
+  return new RaftError(error.code, messageOf(error), { ambiguous: true, facts: error.facts, cause: error.cause });
 }
 
 /** If no store responds at the default address, names the likely cause: a binding or variable that is missing. */
@@ -161,7 +161,7 @@ export async function withAdvice<Result>({ url, isDefault }: Server, call: () =>
     const isMissing = hasCode(error, "unreachable", "unexpected_response");
     if (isDefault !== true || !isMissing) throw error;
     const advice = `connect() got no binding or URL, so it uses ${url}. In a Worker, pass a configured binding, such as env.RAFT.`;
-    throw new RaftError(error.code, `${sentenceOf(error)} ${advice}`, error);
+    throw new RaftError(error.code, `${messageOf(error)} ${advice}`, error);
   }
 }
 
@@ -276,8 +276,8 @@ export function decoded<Result>(writes: boolean, decode: () => Result): Result {
 }
 
 export function unexpected(writes: boolean, cause?: unknown): RaftError {
-  const sentence = "The response is not from durable-raft. Check the url, and any sign-in page or proxy.";
-  return new RaftError("unexpected_response", sentence, { ambiguous: writes, cause });
+  const message = "The response is not from durable-raft. Check the url, and any sign-in page or proxy.";
+  return new RaftError("unexpected_response", message, { ambiguous: writes, cause });
 }
 
 /** Parses an object that has these fields. Call it within `decoded`. */
@@ -316,9 +316,9 @@ function wasRefused(error: unknown): boolean {
 export function unreachable({ url }: Server, cause: unknown, writes: boolean, isLate: boolean): RaftError {
   // Cloudflare's error has no code (reports, 2026-12). It is thrown before the call leaves the Worker.
   if (/too many (?:subrequests|API requests)/i.test(String(cause))) {
-    const sentence =
+    const message =
       "Cloudflare refused the call, because this request has used up its subrequests. The Free plan allows 50. On Workers Paid, raise limits.subrequests.";
-    return new RaftError("unreachable", sentence, { facts: { platform: "subrequests" }, cause });
+    return new RaftError("unreachable", message, { facts: { platform: "subrequests" }, cause });
   }
   const reason = isLate ? "did not respond in time" : "could not be reached";
   const advice = isLate
@@ -341,14 +341,14 @@ export function refusalIn(
   const refusal = errorIn(text);
   if (refusal !== undefined) return errorOf(refusal, rename);
   if (status >= 300 && status < 400 && url !== bindingUrl) {
-    const sentence = `${url} redirects the request with status ${status}. Use the final URL, and check your sign-in.`;
+    const message = `${url} redirects the request with status ${status}. Use the final URL, and check your sign-in.`;
     // With 303, a proxy may point to the result of a request that it has passed on.
-    return new RaftError("unexpected_response", sentence, { ambiguous: writes && status === 303 });
+    return new RaftError("unexpected_response", message, { ambiguous: writes && status === 303 });
   }
   const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
   const advice = url === bindingUrl ? ` ${adviceOnBinding(status, text)}` : "";
-  const sentence = `The response is not from durable-raft: status ${status}.${advice}`;
-  return new RaftError(code, sentence, { ambiguous: writes && status >= 500 });
+  const message = `The response is not from durable-raft: status ${status}.${advice}`;
+  return new RaftError(code, message, { ambiguous: writes && status >= 500 });
 }
 
 const startAdvice = "In development, `raftctl dev -- npm run dev` runs the store beside the application.";

@@ -137,8 +137,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
       throw error;
     }
     if (!(revision < this.reached)) return undefined;
-    const sentence = `The store is at revision ${revision}, but had reached ${this.reached}, so it has begun anew. Read the keys again.`;
-    throw new RaftError("compacted", sentence, { facts: { compact_revision: revision + 1 } });
+    const message = `The store is at revision ${revision}, but had reached ${this.reached}, so it has begun anew. Read the keys again.`;
+    throw new RaftError("compacted", message, { facts: { compact_revision: revision + 1 } });
   }
 
   /** Opens a linearizable watch of the same keys, which needs no further rights. */

@@ -11,7 +11,7 @@ import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/key-text.ts
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
 import type { Slot, Slots } from "../../support/slots.ts";
-import { ApiError, groupDeleted, type Sentence, spell } from "../base/errors.ts";
+import { ApiError, groupDeleted, type ErrorMessage, spell } from "../base/errors.ts";
 import { logAccess } from "../base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
 import { isTokenId } from "./secret.ts";
@@ -134,7 +134,7 @@ export function requireGroup(access: Access, group: string): void {
 }
 
 /** @param what completes "You may not …" */
-export function requireRole(access: Access | undefined, minRole: Role, what: Sentence): void {
+export function requireRole(access: Access | undefined, minRole: Role, what: ErrorMessage): void {
   if (access !== undefined && roles.indexOf(access.role) < roles.indexOf(minRole)) throw forbidden(access, what);
 }
 
@@ -146,7 +146,7 @@ export function requireWholeDeployment(access: Access | undefined): void {
 }
 
 /** @param what completes "You may not …" */
-export function forbidden({ name, scope }: Access, what: Sentence, facts = {}): ApiError {
+export function forbidden({ name, scope }: Access, what: ErrorMessage, facts = {}): ApiError {
   logAccess({ event: "forbidden", name, token: scope, reason: `may not ${spell(what)}` });
   const advice = " GET /v1/token shows what you may do.";
   return new ApiError("forbidden", (terms) => `You may not ${spell(what, terms)}.${terms.isHttp ? advice : ""}`, {

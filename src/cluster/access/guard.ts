@@ -25,7 +25,7 @@ import { rangeOfList } from "../../kv/store/read/list.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import { isUnsupportedQuery } from "../base/compat/unsupported.ts";
-import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../base/errors.ts";
+import { ApiError, notUnderstood, returning, type ErrorMessage, storeRefusal } from "../base/errors.ts";
 import { asFirstLine } from "../base/idempotency.ts";
 import { type Access, covers, forbidden, requireRole, spaceOf } from "./access.ts";
 import { boundsOf, coversRange, keysOutside, type Ranges } from "./ranges.ts";
@@ -42,7 +42,7 @@ export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 const sharedBytesPerLine = 512;
 const sharedReadBytes = 256;
 
-const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
+const useKey: ErrorMessage = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
 
 const beyond = {
   read: "read all of these keys",

@@ -138,10 +138,13 @@ export interface Terms {
 
 export const bindingTerms: Terms = { idempotencyKey: "idempotencyKey", isHttp: false };
 
-export type Sentence = string | ((terms: Terms) => string);
+export type ErrorMessage = string | ((terms: Terms) => string);
 
-export function spell(sentence: Sentence, terms: Terms = { idempotencyKey: "Idempotency-Key", isHttp: true }): string {
-  return typeof sentence === "string" ? sentence : sentence(terms);
+export function spell(
+  message: ErrorMessage,
+  terms: Terms = { idempotencyKey: "Idempotency-Key", isHttp: true },
+): string {
+  return typeof message === "string" ? message : message(terms);
 }
 
 /** The error of a call of {@link ClusterClient}. Its message is safe to show to a client. */
@@ -160,12 +163,12 @@ export class ApiError extends Error {
   readonly position: Position | undefined;
   /** Details that depend on the code. */
   readonly facts: Readonly<Record<string, unknown>>;
-  readonly #sentence: Sentence;
+  readonly #message: ErrorMessage;
 
   /** @hidden */
-  constructor(code: ErrorCode, message: Sentence, details: ErrorDetails = {}) {
+  constructor(code: ErrorCode, message: ErrorMessage, details: ErrorDetails = {}) {
     super(spell(message));
-    this.#sentence = message;
+    this.#message = message;
     this.code = code;
     this.ambiguous = details.ambiguous ?? false;
     this.isConclusive = details.isConclusive ?? false;
@@ -176,7 +179,7 @@ export class ApiError extends Error {
 
   /** @hidden */
   messageIn(terms: Terms): string {
-    return spell(this.#sentence, terms);
+    return spell(this.#message, terms);
   }
 }
 
@@ -226,7 +229,7 @@ export function storeRefusal(refusal: StoreRefusal, details: ErrorDetails = {}, 
   const { reason } = refusal;
   const code = reason === "malformed" ? "unavailable" : reason === "lease_of_others" ? "forbidden" : reason;
   const ambiguous = details.ambiguous === true || inconclusive.has(reason);
-  return new ApiError(code, refusalSentence(refusal, revision), { ...details, ambiguous, facts: factsOf(refusal) });
+  return new ApiError(code, refusalMessage(refusal, revision), { ...details, ambiguous, facts: factsOf(refusal) });
 }
 
 function factsOf(refusal: StoreRefusal): Readonly<Record<string, unknown>> {
@@ -261,23 +264,23 @@ export function isMembershipRefusal(code: string): code is MembershipRefusalCode
   return Object.hasOwn(membershipStatus, code);
 }
 
-function refusalSentence(refusal: StoreRefusal, revision?: number): Sentence {
+function refusalMessage(refusal: StoreRefusal, revision?: number): ErrorMessage {
   if (refusal.reason === "future_revision" && revision !== undefined) {
-    return `${sentences.future_revision} The store is at revision ${revision}.`;
+    return `${messages.future_revision} The store is at revision ${revision}.`;
   }
   if (refusal.reason === "quota_exceeded") {
     const { unit, used, limit } = refusal;
     const advice = { keys: "Delete keys", bytes: "Delete keys", leases: "Revoke some", sessions: "Close some" }[unit];
     return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. ${advice} first.`;
   }
-  if (refusal.reason !== "compacted") return sentences[refusal.reason];
+  if (refusal.reason !== "compacted") return messages[refusal.reason];
   // Released clients compare this sentence.
   return `What was before revision ${refusal.compactRevision} is forgotten: history was compacted.`;
 }
 
 const answerMegabytes = maxResponseBytes / (1024 * 1024);
 
-const sentences = {
+const messages = {
   malformed: "The nodes run another version, which does not support this request.",
   duplicate_key: "A transaction can put a key only once, and cannot delete it as well.",
   too_many_operations: `Transaction too large. Limits: ${maxOperations} compares or operations per list (nested ones count), ${maxTxnDepth} levels, ${maxReadOperations} in total; ${maxReadKeys} keys to compare, filter or sort if it also writes.`,
@@ -300,10 +303,10 @@ const sentences = {
     `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored, or a restore has undone it: read the current state.`,
   too_many_keys: (terms) =>
     `Too many writes with an ${terms.idempotencyKey} within two minutes, or too many unfinished deletions. Try again later.`,
-} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, Sentence>;
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, ErrorMessage>;
 
 /** Ends a node's reason with a period. The first letter stays as it is: it may belong to a node's id. */
-export function sentenceOf(reason: string): string {
+export function withPeriod(reason: string): string {
   return /[.!?]$/.test(reason) ? reason : `${reason}.`;
 }
 

@@ -2,7 +2,7 @@
 
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import type { Target } from "../access/target.ts";
-import { notUnderstood, sentenceOf } from "../base/errors.ts";
+import { notUnderstood, withPeriod } from "../base/errors.ts";
 import { findMember } from "../members/all-members.ts";
 import { LeaderSearch } from "../routing/leader-search.ts";
 import type { NodeClient } from "../routing/node-client.ts";
@@ -41,7 +41,7 @@ export async function openAtNode<Stream>(
       const opening = await nodes.open(target, member, attempt, (call) => open(member, call, headers));
       // A request that one node cannot read is malformed for all nodes.
       if (opening.kind === "refusal" && isBadRequest(opening)) {
-        throw search.loop.error("unavailable", sentenceOf(opening.refusal.message));
+        throw search.loop.error("unavailable", withPeriod(opening.refusal.message));
       }
       return opening;
     },

@@ -95,8 +95,8 @@ async function readSources(
   if (!isPrefix) {
     const { range, position, revision: newest } = await readKept(store, rangeOperation({ ...oneKey(from), revision }));
     if (range.items.length > 0) return { items: range.items, revision: revision || newest, more: false };
-    const sentence = revision === 0 ? "There is no such key." : `The key did not exist at revision ${revision}.`;
-    throw new ApiError("key_not_found", sentence, { position });
+    const message = revision === 0 ? "There is no such key." : `The key did not exist at revision ${revision}.`;
+    throw new ApiError("key_not_found", message, { position });
   }
   const page = await store.query("list", listQuery({ prefix: from, after, limit, revision }));
   let bytes = 0;
@@ -144,8 +144,8 @@ async function readLifetimes(
     if (lease === noLease) return {};
     if (terms === null) return null;
     if (terms.isGuessed === true && copy.revision === 0) {
-      const sentence = "Nodes of 0.2.0 or earlier can't copy a key with a TTL. Try again after the deploy.";
-      throw new ApiError("unavailable", sentence);
+      const message = "Nodes of 0.2.0 or earlier can't copy a key with a TTL. Try again after the deploy.";
+      throw new ApiError("unavailable", message);
     }
     // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
     if (!terms.isOwn && copy.revision === 0) return { lease };

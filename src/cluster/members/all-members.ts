@@ -94,13 +94,9 @@ function mayHaveMoved(attempts: readonly NodeAttempt[]): boolean {
 }
 
 /** The error for calls that no node has answered. It names a limit of the platform instead, if that is the reason. */
-export function noAnswer(
-  attempts: readonly NodeAttempt[],
-  sentence: string,
-  code: ErrorCode = "unavailable",
-): ApiError {
+export function noAnswer(attempts: readonly NodeAttempt[], message: string, code: ErrorCode = "unavailable"): ApiError {
   const [platform] = attempts.flatMap(({ attempt }) =>
     attempt.kind === "unreachable" ? (attempt.platform ?? []) : [],
   );
-  return new ApiError(code, platform?.sentence ?? sentence, platform && { facts: { platform: platform.limit } });
+  return new ApiError(code, platform?.message ?? message, platform && { facts: { platform: platform.limit } });
 }

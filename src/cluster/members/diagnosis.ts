@@ -83,8 +83,8 @@ export class NodeDiagnosis {
       const answer = await this.ask({ step: "restart", incarnation }, restartCallMs);
       if (answer !== undefined && answer.incarnation !== incarnation) return;
     }
-    const sentence = `${this.node} was asked to restart, but no new instance has responded in time.`;
-    throw new ApiError("node_unreachable", sentence, { ambiguous: true });
+    const message = `${this.node} was asked to restart, but no new instance has responded in time.`;
+    throw new ApiError("node_unreachable", message, { ambiguous: true });
   }
 
   private async require(request: DiagnosisRequest): Promise<TimedAnswer> {

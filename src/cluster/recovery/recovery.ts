@@ -11,7 +11,7 @@ import {
 } from "../../protocol/membership.ts";
 import { awaitUpTo, Backoff } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
-import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "../base/errors.ts";
+import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";
 import { readRecord } from "../system/groups/deletion.ts";
 import { askStatus, maxStatusMs, reportGroup } from "../members/node-status.ts";
 import { walkMembers } from "../routing/health/member-walk.ts";
@@ -95,7 +95,7 @@ export async function recoverGroup(
   const attempt = await cluster.askNode(target, node, internalPath.recover, request);
   if (attempt.kind === "refusal") {
     const { code, message } = attempt.refusal;
-    throw new ApiError(isMembershipRefusal(code) ? code : "unavailable", sentenceOf(message));
+    throw new ApiError(isMembershipRefusal(code) ? code : "unavailable", withPeriod(message));
   }
   if (attempt.kind !== "answer") throw new ApiError("node_unreachable", `${node} did not respond in time.`);
   const answer = (parseJson(attempt.body) ?? {}) as Partial<RecoverAnswer>;

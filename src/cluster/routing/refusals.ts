@@ -2,7 +2,7 @@
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
-import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../base/errors.ts";
+import { type ErrorCode, isMembershipRefusal, withPeriod } from "../base/errors.ts";
 
 /** The reason for a failed attempt that may be retried. */
 export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted" | "overloaded";
@@ -44,7 +44,7 @@ export interface FinalError {
 const failure = "unavailable";
 const passedOn = (code: ErrorCode): Handling => ({
   failure,
-  final: (reason) => ({ code, message: sentenceOf(reason) }),
+  final: (reason) => ({ code, message: withPeriod(reason) }),
 });
 
 const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
@@ -63,7 +63,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
     isLocal: true,
     final: (reason) => ({
       ...overloadError,
-      message: `This group is overloaded: ${sentenceOf(reason)} Try again later.`,
+      message: `This group is overloaded: ${withPeriod(reason)} Try again later.`,
     }),
   },
   bad_request: {
@@ -74,7 +74,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   },
   too_large: {
     failure,
-    final: (reason) => ({ code: "too_large", message: `${sentenceOf(reason)} Split the request.` }),
+    final: (reason) => ({ code: "too_large", message: `${withPeriod(reason)} Split the request.` }),
   },
   outcome_unknown: { failure, final: () => ({ code: failure, message: "The leader's response was lost." }) },
   other_machine: passedOn("misconfigured"),
@@ -86,8 +86,8 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
 
 function failedRead(reason: string): FinalError {
   const platform = platformRefusalOf(reason);
-  if (platform === undefined || !isAccountLimit(platform)) return { code: "read_failed", message: sentenceOf(reason) };
-  return { code: failure, message: platform.sentence, facts: { platform: platform.limit } };
+  if (platform === undefined || !isAccountLimit(platform)) return { code: "read_failed", message: withPeriod(reason) };
+  return { code: failure, message: platform.message, facts: { platform: platform.limit } };
 }
 
 /** A newer node may refuse with a code that is unknown here. Such a call is retried. */
@@ -104,7 +104,7 @@ export function finalError({ code, message }: Pick<Refusal, "code" | "message">)
 /** The node's reason as a sentence, if it is more precise than the message of its `failure`. */
 export function reasonOf({ code, message }: Pick<Refusal, "code" | "message">): string | undefined {
   if (handlingOf(code).hasReason !== true || message === "") return undefined;
-  return sentenceOf(message.charAt(0).toUpperCase() + message.slice(1));
+  return withPeriod(message.charAt(0).toUpperCase() + message.slice(1));
 }
 
 /** The error for any refusal of the leader, if no further attempt follows. */

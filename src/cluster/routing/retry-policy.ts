@@ -4,7 +4,7 @@ import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import { isSettingError } from "../../settings/mistakes.ts";
-import { sentenceOf } from "../base/errors.ts";
+import { withPeriod } from "../base/errors.ts";
 import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";
 
@@ -164,7 +164,7 @@ export function afterNodeAttempt(kind: CallKind, state: RetryState, result: Unse
     known,
     failure,
     false,
-    code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message),
+    code === "not_leader" || code === "deleted" ? undefined : withPeriod(message),
   );
 }
 

@@ -86,9 +86,9 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
     const [{ revision }, next] = [first, first.revision + 1];
     const revisions = { revision, compactRevision: next, resumeRevision: next };
     if (reportsCompaction) return watch.endWith({ type: "canceled", reason: "compacted", ...revisions });
-    const sentence = `The last event is from another store, and this one is at revision ${revision}.`;
+    const message = `The last event is from another store, and this one is at revision ${revision}.`;
     const facts = { compact_revision: next };
-    throw new ApiError("compacted", `${sentence} Read the keys again, and watch from ${next}.`, { position, facts });
+    throw new ApiError("compacted", `${message} Read the keys again, and watch from ${next}.`, { position, facts });
   }
   if (first?.type !== "canceled") throw new ApiError("unavailable", "The node closed the watch.", { position });
   if (first.reason !== "compacted") throw new ApiError("overloaded", "The node has too many watches.", { position });

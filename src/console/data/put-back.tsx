@@ -27,12 +27,12 @@ async function putBack(
   report: (keys: number) => void,
 ): Promise<void> {
   const { keys, skipped, expired } = await putFolderBack(session, folder.prefix, folder.revision, replaces, report);
-  const sentences = [
+  const messages = [
     `Put back ${plural(keys, "key")}.`,
     ...(skipped === 0 ? [] : [`Kept the current value of ${plural(skipped, "key")}.`]),
     ...(expired === 0 ? [] : [`Skipped ${plural(expired, "key")} with an unknown TTL.`]),
   ];
-  done(sentences.join(" "));
+  done(messages.join(" "));
 }
 
 export function PutBackDialog(options: Options & { readonly close: () => void }): VNode | null {

@@ -226,7 +226,7 @@ interface LaneOptions {
 
 function Lane({ title, writer, children }: LaneOptions): VNode | null {
   const waitsMs = writer.gapMs;
-  const sentence =
+  const message =
     waitsMs > 1000
       ? `no response for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
       : `longest gap ${formatDuration(Math.round(writer.maxGapMs))}`;
@@ -234,11 +234,11 @@ function Lane({ title, writer, children }: LaneOptions): VNode | null {
     <div class="lane">
       <div class="heading">
         <span>
-          {title} <span class={waitsMs > 1000 ? "late" : "muted"}>{sentence}</span>
+          {title} <span class={waitsMs > 1000 ? "late" : "muted"}>{message}</span>
         </span>
         {children}
       </div>
-      <Timeline writer={writer} label={`${title}: ${sentence}`} />
+      <Timeline writer={writer} label={`${title}: ${message}`} />
     </div>
   );
 }

@@ -15,7 +15,7 @@ import {
 import { pause } from "../../../support/time.ts";
 import { maxRecordAgeMs } from "../record-cache.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
-import { ApiError, groupDeleted, ignoring, sentenceOf } from "../../base/errors.ts";
+import { ApiError, groupDeleted, ignoring, withPeriod } from "../../base/errors.ts";
 import { statusIn } from "../../routing/transport/node-call.ts";
 import { askUntil, idsOf, isMajority } from "../../members/node-status.ts";
 import { failureMessages } from "../../routing/refusals.ts";
@@ -89,8 +89,8 @@ async function awaitFormerNodes(
     node !== memberRecord.node && (!members.includes(node) || target.members.some(({ id }) => id === node));
   const others = remaining.filter((node) => !isMinority || !mayStay(node));
   if (others.length === 0) return;
-  const sentence = `The deletion has not reached ${others.join(", ")} yet. Retry the request when they respond.`;
-  throw new ApiError("unavailable", sentence);
+  const message = `The deletion has not reached ${others.join(", ")} yet. Retry the request when they respond.`;
+  throw new ApiError("unavailable", message);
 }
 
 /** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
@@ -170,7 +170,7 @@ async function callFounders(
 }
 
 function reasonOf({ code, message }: Refusal): string {
-  if (code !== "deleted") return sentenceOf(message);
+  if (code !== "deleted") return withPeriod(message);
   return "The group was deleted again, or its nodes still run 0.2.0 or earlier. Retry the request.";
 }
 

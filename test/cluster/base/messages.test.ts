@@ -1,11 +1,11 @@
 /** Tests that reasons of nodes become sentences for clients. */
 
 import { expect, test } from "vitest";
-import { sentenceOf } from "../../../src/cluster/base/errors.ts";
+import { withPeriod } from "../../../src/cluster/base/errors.ts";
 
 test.each([
   ["n2 is a member already. Promote or demote it.", "n2 is a member already. Promote or demote it."],
   ["eu-west.a does not answer: HTTP 503", "eu-west.a does not answer: HTTP 503."],
 ])("a reason becomes a sentence, and keeps its ids: %s", (reason, sentence) => {
-  expect(sentenceOf(reason)).toBe(sentence);
+  expect(withPeriod(reason)).toBe(sentence);
 });
