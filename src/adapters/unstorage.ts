@@ -101,8 +101,8 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   const foreign = Object.keys(connection).find(
     (name) => ["prefix", "keyPrefix", "namespace"].includes(name) || resembles(name, "base"),
   );
-  const mistake = base === "" && foreign !== undefined ? `Unknown option \`${foreign}\`. Use base.` : undefined;
-  if (mistake !== undefined) warn(mistake);
+  const problem = base === "" && foreign !== undefined ? `Unknown option \`${foreign}\`. Use base.` : undefined;
+  if (problem !== undefined) warn(problem);
   if (binding !== undefined && (connection.url ?? connection.fetch) !== undefined) {
     throw invalid("Give either `binding`, or `url` and `fetch`.");
   }
@@ -145,7 +145,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     removeItem: async (key) => void (await raft.delete(base + key)),
     getKeys: async (within = "") => (await listItems(raft, namespace, within)).map(({ key }) => key.slice(base.length)),
     clear: async (within = "") => {
-      if (mistake !== undefined) throw invalid(`Nothing was deleted. ${mistake}`);
+      if (problem !== undefined) throw invalid(`Nothing was deleted. ${problem}`);
       await clear(raft, namespace, within);
     },
     watch: async (callback) => {

@@ -53,7 +53,7 @@ interface Command extends TxnLine {
   readonly id: Id;
 }
 
-interface Mistake {
+interface InvalidCommand {
   readonly kind: "mistake";
   readonly id: Id;
   readonly error: ApiError;
@@ -61,7 +61,7 @@ interface Mistake {
   readonly mayPass?: boolean;
 }
 
-type Line = Command | Mistake;
+type Line = Command | InvalidCommand;
 
 /** The result of a command, or why it has none. */
 type Written = CommandResult | ApiError;

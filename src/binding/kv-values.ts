@@ -19,8 +19,8 @@ export function valueAs(item: Item, type: string): unknown {
     case "text":
       return decoder.decode(bytes);
     case "json": {
-      const { value, mistake } = parse(decoder.decode(bytes));
-      if (mistake !== undefined) throw new KvError(mistake);
+      const { value, parseError } = parse(decoder.decode(bytes));
+      if (parseError !== undefined) throw new KvError(parseError);
       return value;
     }
     case "arrayBuffer":
@@ -39,15 +39,15 @@ export function valueAs(item: Item, type: string): unknown {
 export function bulkValueAs(item: Item, type: "text" | "json"): unknown {
   const text = decoder.decode(item.value ?? new Uint8Array(0));
   if (type === "text") return text;
-  const { value, mistake } = parse(text);
-  if (mistake === undefined) return value;
+  const { value, parseError } = parse(text);
+  if (parseError === undefined) return value;
   throw complain("GET_BULK", 400, "At least one of the requested keys corresponds to a non-json value");
 }
 
-function parse(text: string): { readonly value?: unknown; readonly mistake?: Error } {
+function parse(text: string): { readonly value?: unknown; readonly parseError?: Error } {
   try {
     return { value: JSON.parse(text) as unknown };
   } catch (error) {
-    return { mistake: error as Error };
+    return { parseError: error as Error };
   }
 }

@@ -76,7 +76,7 @@ function report(error: unknown): void {
 
 function describe(error: unknown): { readonly message: string; readonly hint: string } {
   if (error instanceof CliError) return error;
-  if (error instanceof CommanderError) return describeMistake(error);
+  if (error instanceof CommanderError) return describeUsageError(error);
   const message = messageOf(error);
   if (!(error instanceof RaftError)) return { message, hint: "" };
   if (error instanceof PartlyDone) return { message, hint: error.hint };
@@ -106,7 +106,7 @@ const replacements: Readonly<Record<string, string>> = {
 };
 
 /** The message has a second line if commander knows a similar word. */
-function describeMistake(error: CommanderError): { readonly message: string; readonly hint: string } {
+function describeUsageError(error: CommanderError): { readonly message: string; readonly hint: string } {
   const { code } = error;
   const [message = "", suggestion = ""] = messageOf(error)
     .replace(/^error: /, "")

@@ -144,6 +144,6 @@ function checkWorker({ name, compatibilityDate, env = {} }: Worker): void {
   }
 }
 
-function fail(mistake: string): never {
-  throw new TypeError(`withStore: ${mistake}`);
+function fail(problem: string): never {
+  throw new TypeError(`withStore: ${problem}`);
 }

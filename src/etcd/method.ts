@@ -79,8 +79,8 @@ async function* readMany<Request extends AnyMessageType>(
   try {
     yield* readAll(type, requests);
   } catch (error) {
-    const isMistake = error instanceof StatusError && error.code === "invalidArgument";
-    throw isMistake ? new StatusError("unknown", error.message) : error;
+    const isInvalid = error instanceof StatusError && error.code === "invalidArgument";
+    throw isInvalid ? new StatusError("unknown", error.message) : error;
   }
 }
 

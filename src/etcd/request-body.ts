@@ -5,7 +5,7 @@ import { countMarks, objectBytes } from "../bytes/json-limits.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
 import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";
-import { jsonMistake } from "../support/json-mistake.ts";
+import { describeJsonError } from "../support/json-error.ts";
 import { isolate, smallBytes } from "../support/memory.ts";
 import { pause, YieldPoints } from "../support/time.ts";
 import { invalidArgument, statusOf } from "./status.ts";
@@ -129,8 +129,8 @@ const encoder = new TextEncoder();
 
 /** Returns integers beyond 2^53 as bigints. Throws a `StatusError` if the text is invalid JSON. */
 export function parseJson(text: string): unknown {
-  return parseStrictJson(text, (mistake) => {
-    throw invalidArgument(`invalid JSON. ${mistake}`);
+  return parseStrictJson(text, (problem) => {
+    throw invalidArgument(`invalid JSON. ${problem}`);
   });
 }
 
@@ -199,5 +199,7 @@ function notAnObject(rest: string): Error {
   const [line = ""] = rest.slice(0, maxShownLength).split(/[\r\n]/, 1);
   if (line.includes("\uFFFD")) return invalidArgument("The body is not valid UTF-8.");
   const isValue = /^(?:["[\d-]|true|false|null)/.test(line);
-  return invalidArgument(isValue ? "invalid JSON: a message must be an object" : `invalid JSON. ${jsonMistake(line)}`);
+  return invalidArgument(
+    isValue ? "invalid JSON: a message must be an object" : `invalid JSON. ${describeJsonError(line)}`,
+  );
 }

@@ -64,7 +64,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (host === undefined) this.#takeEvents();
     else host.adopt(ctx);
     if (![undefined, "once-per-version", "every-start"].includes(setupRuns)) {
-      this.#host.mistake ??= new TypeError(`${new.target.name}.setupRuns must be "once-per-version" or "every-start".`);
+      this.#host.validationError ??= new TypeError(
+        `${new.target.name}.setupRuns must be "once-per-version" or "every-start".`,
+      );
     }
   }
 
@@ -209,18 +211,18 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #takeEvents(): void {
     const host = this.#host;
     for (const name of ["alarm", ...(Object.keys(taken) as (keyof typeof taken)[])] as const) {
-      const mistake = (): Error =>
+      const validationError = (): Error =>
         new TypeError(
           name === "alarm"
             ? `Define alarm() as a method of ${this.constructor.name}. A field would take the alarm of the node.`
             : `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
         );
-      if (name !== "alarm" && host.engine.code.defines(name)) host.mistake ??= mistake();
+      if (name !== "alarm" && host.engine.code.defines(name)) host.validationError ??= validationError();
       keepHandler(this, name, Reflect.get(Replicated.prototype, name), () => {
-        host.mistake ??= mistake();
+        host.validationError ??= validationError();
         // No call would reach the node.
         if (name === "fetch") {
-          void host.own.blockConcurrencyWhile(() => Promise.reject(mistake())).catch(() => undefined);
+          void host.own.blockConcurrencyWhile(() => Promise.reject(validationError())).catch(() => undefined);
         }
       });
     }

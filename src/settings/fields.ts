@@ -1,7 +1,7 @@
 /** Reads a table of settings by one rule for each field, from which its names, checks and type follow. */
 
 import { isObject } from "../protocol/json.ts";
-import { settingError, warnOfUnknown } from "./mistakes.ts";
+import { settingError, warnOfUnknown } from "./setting-error.ts";
 
 export interface FieldRule<Value> {
   /** Completes "must be". */
@@ -31,18 +31,18 @@ export function readFields<Table>(
   given: unknown,
   path: string,
   rules: { readonly [Name in keyof Table]: FieldRule<Table[Name]> },
-  mistake = settingError,
+  makeError = settingError,
 ): Partial<Table> {
   const table = given ?? {};
-  if (!isObject(table)) throw mistake(`${path} must be a table`);
+  if (!isObject(table)) throw makeError(`${path} must be a table`);
   warnOfUnknown(table, Object.keys(rules), path, (unknown) => {
-    throw mistake(unknown);
+    throw makeError(unknown);
   });
   const fields: Partial<Table> = {};
   for (const name of Object.keys(rules) as (keyof Table & string)[]) {
     const [rule, value] = [rules[name], table[name]];
     if (rule.accepts(value)) fields[name] = value;
-    else if (value !== undefined) throw mistake(`${path}.${name} must be ${rule.expected}`);
+    else if (value !== undefined) throw makeError(`${path}.${name} must be ${rule.expected}`);
   }
   return fields;
 }

@@ -1,7 +1,7 @@
 /** The timing of a group: a built-in profile, or a table of `RAFT_TIMINGS`. */
 
 import { isObject } from "../protocol/json.ts";
-import { settingError, type Warn, warnOfUnknown } from "./mistakes.ts";
+import { settingError, type Warn, warnOfUnknown } from "./setting-error.ts";
 
 export interface TimingVariables {
   /** The name of the active timing: `world`, `laptop` or a key of `RAFT_TIMINGS`. Missing: `world`. */

@@ -1,7 +1,13 @@
 /** Tests how the console checks, colours, edits and compares JSON. */
 
 import { expect, test } from "vitest";
-import { mistakeInJson, partsOfJson, textsToCompare, textToEdit, textToStore } from "../../src/console/data/json.ts";
+import {
+  findJsonSyntaxError,
+  partsOfJson,
+  textsToCompare,
+  textToEdit,
+  textToStore,
+} from "../../src/console/data/json.ts";
 import { diffLines, foldLines, indentJson } from "../../src/console/data/values.ts";
 
 test.each([
@@ -15,11 +21,11 @@ test.each([
   ["{}\n{}", 2, "the end of the text"],
   ["", 1, "a value"],
 ])("the mistake in %j is in line %i", (text, line, expected) => {
-  expect(mistakeInJson(text)).toEqual({ line, advice: `expected ${expected}` });
+  expect(findJsonSyntaxError(text)).toEqual({ line, advice: `expected ${expected}` });
 });
 
 test("valid JSON has no mistake", () => {
-  expect(["1", ' {"a":[{},[],"\\"",-1e5,null]}\r\n'].map(mistakeInJson)).toEqual([null, null]);
+  expect(["1", ' {"a":[{},[],"\\"",-1e5,null]}\r\n'].map(findJsonSyntaxError)).toEqual([null, null]);
 });
 
 test("colours tell names from values, and lose no character of an unfinished text", () => {

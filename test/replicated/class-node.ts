@@ -78,7 +78,7 @@ export class ClassNode {
       migration: (from) => ({ run: () => (from === 0 ? instance.create() : instance.migrate(from)), isAsync: false }),
       instances: new Instances(),
       earlierValues: () => Object.entries(options.earlierValues ?? {}),
-      mistake: () => null,
+      validationError: () => null,
       enter: (scope) => {
         instance.scope = scope;
         return () => undefined;

@@ -121,10 +121,10 @@ function readRule(rule: unknown, at: number): Rule {
   }
 }
 
-function misconfigured(mistake: string): ApiError {
+function misconfigured(problem: string): ApiError {
   return new ApiError(
     "misconfigured",
-    `RAFT_JWT in the Worker's configuration is invalid: ${mistake.replace(/\.$/, "")}.`,
+    `RAFT_JWT in the Worker's configuration is invalid: ${problem.replace(/\.$/, "")}.`,
   );
 }
 

@@ -61,7 +61,7 @@ function textsIn(
   fields: Fields,
   name: string,
   max: number,
-  mistakeIn: (text: string) => string | undefined,
+  validate: (text: string) => string | undefined,
 ): readonly string[] | undefined {
   const list = fields.list(name);
   if (list === undefined) return undefined;
@@ -70,8 +70,8 @@ function textsIn(
   }
   if (list.length > max) fields.refuse(name, `must have at most ${max} entries`);
   return list.map((text, at) => {
-    const mistake = typeof text === "string" && text.isWellFormed() ? mistakeIn(text) : "must be a string";
-    return mistake === undefined ? (text as string) : fields.refuse(`${name}[${at}]`, mistake);
+    const problem = typeof text === "string" && text.isWellFormed() ? validate(text) : "must be a string";
+    return problem === undefined ? (text as string) : fields.refuse(`${name}[${at}]`, problem);
   });
 }
 

@@ -8,7 +8,7 @@ import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./reque
 import { ApiError } from "../../cluster/base/errors.ts";
 import { countMarks, objectBytes } from "../../bytes/json-limits.ts";
 import { smallBytes } from "../../support/memory.ts";
-import { lineAt } from "../../support/json-mistake.ts";
+import { lineAt } from "../../support/json-error.ts";
 
 /** Not UTF-16 and the like, because the bytes themselves show these. */
 const charset = /;\s*charset\s*=\s*"?(?!utf-?(?:16|32))([^\s";]+)/i;
@@ -106,7 +106,7 @@ export function decodeText(bytes: Uint8Array, contentType = ""): string {
     if (!text.includes("\0")) return text.replace(/^\uFEFF+/, "");
     throw new ApiError("invalid_body", "The body must be UTF-8, but contains NUL bytes.");
   }
-  throw new ApiError("invalid_body", mistakeIn(bytes, unicode));
+  throw new ApiError("invalid_body", decodingError(bytes, unicode));
 }
 
 const strict = { fatal: true, ignoreBOM: false };
@@ -121,7 +121,7 @@ function decodeAs(encoding: string, bytes: Uint8Array): string | undefined {
   }
 }
 
-function mistakeIn(bytes: Uint8Array, unicode: Unicode): string {
+function decodingError(bytes: Uint8Array, unicode: Unicode): string {
   if (unicode !== "utf-8") return "The body must be UTF-8. It looks like UTF-16, but has invalid characters.";
   const text = new TextDecoder().decode(bytes);
   const { line } = lineAt(text, text.indexOf("\uFFFD"));

@@ -5,7 +5,7 @@ import { parseExactJson } from "../../bytes/exact-json.ts";
 import { jsonExcess } from "../../bytes/json-limits.ts";
 import { repeatedName } from "../../bytes/repeated-name.ts";
 import { encodeText } from "../../bytes/records.ts";
-import { jsonMistake } from "../../support/json-mistake.ts";
+import { describeJsonError } from "../../support/json-error.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { isObject } from "../../protocol/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
@@ -162,8 +162,8 @@ export class Fields {
 }
 
 export function parseJsonText(text: string, what: string): unknown {
-  return parseStrictJson(text, (mistake) => {
-    throw new ApiError("invalid_body", `${what} must be JSON. ${mistake}`);
+  return parseStrictJson(text, (problem) => {
+    throw new ApiError("invalid_body", `${what} must be JSON. ${problem}`);
   });
 }
 
@@ -176,14 +176,14 @@ export function isNumeric(value: unknown): value is number | bigint {
  * Returns integers beyond 2^53 as bigints. Refuses what is not JSON, what exceeds the limits of its shape, and an object that
  * has a name twice, because `JSON.parse` silently drops the first of the two.
  */
-export function parseStrictJson(text: string, refuse: (mistake: string) => never): unknown {
+export function parseStrictJson(text: string, refuse: (problem: string) => never): unknown {
   const excess = jsonExcess(text);
   if (excess !== undefined) return refuse(excess);
   let value: unknown;
   try {
     value = parseExactJson(text);
   } catch {
-    return refuse(jsonMistake(text));
+    return refuse(describeJsonError(text));
   }
   const name = repeatedName(text);
   return name === undefined ? value : refuse(`An object has ${JSON.stringify(name.slice(0, maxShownLength))} twice.`);

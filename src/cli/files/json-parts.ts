@@ -1,6 +1,6 @@
 /** Splits JSON without changing its values: numbers keep all digits, and repeated names are found. */
 
-import { jsonMistakeOffset } from "../../support/json-mistake.ts";
+import { jsonErrorOffset } from "../../support/json-error.ts";
 import { wrongFile } from "./record.ts";
 
 export interface JsonPart {
@@ -94,7 +94,7 @@ class LineCounter {
 
 export function checkJson(text: string, firstLine = 1): void {
   if (isJson(text)) return;
-  const offset = jsonMistakeOffset(text);
+  const offset = jsonErrorOffset(text);
   const near = text.slice(Math.max(0, offset - 20), offset + 20).replaceAll(/\s+/g, " ");
   const reason = offset === text.length ? "The JSON ends too early." : "This is not valid JSON.";
   const hint = "JSON has no comments, and no comma before ] or }.";

@@ -33,8 +33,8 @@ export const workerStore: RaftBinding = {
     const address = input
       .replace(`${bindingUrl}/v1/groups/${partitionMark}`, `${bindingUrl}/v1/groups/default${partitionMark}`)
       .replace(bindingUrl, defaultUrl);
-    const mistake = "This Worker has neither a service binding RAFT nor an export Raft. Run `npx raftctl add`.";
-    return await withoutStore(mistake, address, init);
+    const problem = "This Worker has neither a service binding RAFT nor an export Raft. Run `npx raftctl add`.";
+    return await withoutStore(problem, address, init);
   },
   connect() {},
 };
@@ -52,8 +52,8 @@ function refusal(message: string): Response {
 }
 
 /** A Worker in a dev server can use a store on the same machine. A deployed Worker cannot. */
-async function withoutStore(mistake: string, address: string, init: RequestInit): Promise<Response> {
-  if (!isDevelopment()) return refusal(mistake);
-  warn(`${mistake} Calls go to ${defaultUrl} in development, and will fail once the Worker is deployed.`);
+async function withoutStore(problem: string, address: string, init: RequestInit): Promise<Response> {
+  if (!isDevelopment()) return refusal(problem);
+  warn(`${problem} Calls go to ${defaultUrl} in development, and will fail once the Worker is deployed.`);
   return await fetch(address, init);
 }

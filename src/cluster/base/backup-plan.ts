@@ -30,7 +30,7 @@ const rules = {
 
 /** Throws `misconfigured`, and names the mistake. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
-  const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, mistake);
+  const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan);
   return { copyEveryDays: 1, keepDays: 30, groups: ["default"], classes: [], ...given };
 }
 
@@ -44,6 +44,6 @@ export function isPlanned(env: Env, group: string): boolean | ApiError {
   }
 }
 
-function mistake(message: string): ApiError {
+function invalidPlan(message: string): ApiError {
   return new ApiError("misconfigured", message);
 }

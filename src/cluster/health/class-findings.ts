@@ -24,10 +24,10 @@ export async function classFindings(env: Env): Promise<readonly Finding[]> {
   const misconfigured = (text: string): Finding[] => [
     finding("misconfigured", [], text, "Correct the Worker's configuration, and deploy."),
   ];
-  const mistake = isPlanned(env, "");
+  const isMisconfigured = isPlanned(env, "");
   // Each group reports an invalid plan.
-  if (mistake instanceof ApiError) {
-    return hasStore(env) ? [] : misconfigured(`No backups are made: ${mistake.message}.`);
+  if (isMisconfigured instanceof ApiError) {
+    return hasStore(env) ? [] : misconfigured(`No backups are made: ${isMisconfigured.message}.`);
   }
   const { classes } = readBackupPlan(env);
   if (classes.length === 0) return [];

@@ -4,7 +4,7 @@ import { movingBack } from "../../settings/moves.ts";
 import * as settings from "../../env.ts";
 import { isObject } from "../../protocol/json.ts";
 import { readFormat } from "../../settings/format.ts";
-import { settingError, type Warn } from "../../settings/mistakes.ts";
+import { settingError, type Warn } from "../../settings/setting-error.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
 import { maintenanceOf } from "../access/maintenance.ts";
 import { readBackupPlan } from "../base/backup-plan.ts";
@@ -67,7 +67,7 @@ const checks: Readonly<Record<string, Check>> = {
  */
 export function settingWarnings(env: Variables, closerChecks: Readonly<Record<string, Check>> = {}): string[] {
   const found = new Set<string>();
-  const warn = (mistake: string): void => void found.add(mistake.replace(/\.?$/, "."));
+  const warn = (problem: string): void => void found.add(problem.replace(/\.?$/, "."));
   for (const [name, value] of Object.entries(env)) {
     if (!/^RAFT_/i.test(name) || value === undefined) continue;
     const check = closerChecks[name] ?? checks[name];
@@ -85,13 +85,13 @@ export function settingFindings(env: Variables): Finding[] {
   // Each group reports a wrong plan with the age of its backup.
   const found = [unsafeProfile(env), ...settingWarnings(env, { RAFT_BACKUP_PLAN: anything }), outdatedProfile(env)];
   const advice = "Change it in the Worker's configuration, and deploy again.";
-  const mistakes = found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
+  const misconfigured = found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
   const closed = maintenanceOf(env);
-  if (closed === null) return mistakes;
+  if (closed === null) return misconfigured;
   const objects =
     closed === "all" ? " Replicated objects take no calls. Their alarms, schedules and effects wait." : "";
   const text = `RAFT_MAINTENANCE is set, so the store serves only API_TOKEN, and the trigger backs up no group.${objects}`;
-  return [finding("maintenance", [], text, "Deploy without it when your work is done."), ...mistakes];
+  return [finding("maintenance", [], text, "Deploy without it when your work is done."), ...misconfigured];
 }
 
 /** Returns a sentence if a deployment has a timing that suits only one machine. */

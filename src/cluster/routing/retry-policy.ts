@@ -3,7 +3,7 @@
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
-import { isSettingError } from "../../settings/mistakes.ts";
+import { isSettingError } from "../../settings/setting-error.ts";
 import { withPeriod } from "../base/errors.ts";
 import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";
@@ -188,8 +188,8 @@ function failed(
 export function afterRound(state: RetryState, failures: readonly Unserved[], isLast: boolean): RetryDecision {
   const message = "The nodes have too many streams or requests.";
   if (failures.every(isOverloaded)) return { state, next: { code: "overloaded", message } };
-  const mistake = failures.every(({ kind }) => kind === "unreachable") ? startError(failures) : undefined;
-  return { state, next: mistake ?? (isLast ? "giveUp" : "retry") };
+  const startFailure = failures.every(({ kind }) => kind === "unreachable") ? startError(failures) : undefined;
+  return { state, next: startFailure ?? (isLast ? "giveUp" : "retry") };
 }
 
 /** A setting or a format with which a node can't start. */
@@ -224,8 +224,8 @@ export interface Discovered {
 
 export function afterDiscovery(state: RetryState, found: Discovered, passedMs: number): RetryDecision {
   if (found.isRolledBack) return { state, next: rolledBack };
-  const mistake = found.answered.length === 0 ? startError(found.failed) : undefined;
-  if (mistake !== undefined || found.leader !== undefined) return { state, next: mistake ?? "retry" };
+  const startFailure = found.answered.length === 0 ? startError(found.failed) : undefined;
+  if (startFailure !== undefined || found.leader !== undefined) return { state, next: startFailure ?? "retry" };
   const { failure, silent, platform = state.platform } = found;
   const isDeleted = failure === "group_deleted";
   // If a leader is named, the reason why the last attempt failed stays the most precise one.

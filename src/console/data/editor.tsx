@@ -7,7 +7,7 @@ import { plural } from "../../support/format.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { CodeField } from "./code.tsx";
-import { isJsonType, mistakeInJson, textsToCompare, textToEdit, textToStore } from "./json.ts";
+import { isJsonType, findJsonSyntaxError, textsToCompare, textToEdit, textToStore } from "./json.ts";
 import { type Item, readItem, saveItem } from "./store.ts";
 import { diffLines, foldLines, indentJson, isJson, textIn, withLineEnds } from "./values.ts";
 
@@ -48,7 +48,7 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
   const [problem, setProblem] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
   const isCode = isJsonType(item.contentType) || isJson(storedText(item));
-  const mistake = isCode ? mistakeInJson(text) : null;
+  const syntaxError = isCode ? findJsonSyntaxError(text) : null;
   const textOver = (stored: string): string => withLineEnds(textToStore(text, stored), stored);
 
   const field = useRef<HTMLTextAreaElement>(null);
@@ -82,12 +82,14 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
         field={field}
         text={text}
         isJson={isCode}
-        marked={mistake?.line}
+        marked={syntaxError?.line}
         onInput={(typed) => change({ text: typed, seen })}
       />
       {isCode && (
-        <p class={mistake === null ? "verdict muted" : "verdict notice bad"} role="status">
-          {mistake === null ? "Valid JSON." : `This is not valid JSON. Line ${mistake.line}: ${mistake.advice}.`}
+        <p class={syntaxError === null ? "verdict muted" : "verdict notice bad"} role="status">
+          {syntaxError === null
+            ? "Valid JSON."
+            : `This is not valid JSON. Line ${syntaxError.line}: ${syntaxError.advice}.`}
         </p>
       )}
       <Problem error={problem} />
@@ -133,10 +135,10 @@ export function Editor({ session, item, done, cancel }: Options): VNode | null {
       ) : (
         <div class="actions start">
           <button class="button main" disabled={isBusy}>
-            {isBusy ? "Saving…" : mistake === null ? "Save" : "Save anyway"}
+            {isBusy ? "Saving…" : syntaxError === null ? "Save" : "Save anyway"}
           </button>
           {isCode && (
-            <Button disabled={mistake !== null} onClick={() => change({ text: indentJson(text), seen })}>
+            <Button disabled={syntaxError !== null} onClick={() => change({ text: indentJson(text), seen })}>
               Indent
             </Button>
           )}

@@ -24,7 +24,7 @@ export function partsOfJson(text: string): JsonPart[] {
   });
 }
 
-export interface JsonMistake {
+export interface JsonSyntaxError {
   /** The first line is 1. */
   readonly line: number;
   readonly advice: string;
@@ -33,7 +33,7 @@ export interface JsonMistake {
 type Expected = "value" | "name" | "colon" | "separator";
 
 /** Returns the first mistake, or null for valid JSON. Browsers word their own errors differently, and some name no line. */
-export function mistakeInJson(text: string): JsonMistake | null {
+export function findJsonSyntaxError(text: string): JsonSyntaxError | null {
   if (parses(text)) return null;
   const closers: string[] = [];
   let expected: Expected = "value";

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { isJsonType, mistakeInJson } from "./json.ts";
+import { isJsonType, findJsonSyntaxError } from "./json.ts";
 import { PropertyFields } from "./properties-form.tsx";
 import { propertiesIn, type TypedProperties } from "./properties.ts";
 import { saveWithProperties } from "./store.ts";
@@ -25,7 +25,7 @@ export function NewKey({ session, prefix, done, close }: Options): VNode | null 
   const textType = isJson(text) ? "application/json" : "text/plain; charset=utf-8";
   const guessed = file === null ? textType : file.type || "application/octet-stream";
   const contentType = typed.contentType.trim() || guessed;
-  const mistake = file === null && isJsonType(contentType) ? mistakeInJson(text) : null;
+  const syntaxError = file === null && isJsonType(contentType) ? findJsonSyntaxError(text) : null;
   const perform = async (): Promise<void> => {
     const properties = propertiesIn({ ...typed, contentType });
     await saveWithProperties(
@@ -50,9 +50,9 @@ export function NewKey({ session, prefix, done, close }: Options): VNode | null 
           <textarea rows={6} spellcheck={false} value={text} onInput={(event) => setText(event.currentTarget.value)} />
         </label>
       )}
-      {mistake !== null && (
+      {syntaxError !== null && (
         <p class="notice bad" role="status">
-          This is not valid JSON. Line {mistake.line}: {mistake.advice}.
+          This is not valid JSON. Line {syntaxError.line}: {syntaxError.advice}.
         </p>
       )}
       <label class="field">

@@ -1,6 +1,6 @@
 /** Validates the type, the lifetime and the metadata that the user has typed for a key. */
 
-import { mistakeInJson } from "./json.ts";
+import { findJsonSyntaxError } from "./json.ts";
 
 export interface TypedProperties {
   readonly contentType: string;
@@ -45,8 +45,8 @@ function lifetimeIn(text: string): Properties["lifetime"] {
 /** A header is one line of ASCII. */
 function metadataIn(text: string): string {
   if (text === "") return "null";
-  const mistake = mistakeInJson(text);
-  if (mistake !== null) throw new Error(`The metadata is not valid JSON: ${mistake.advice}.`);
+  const syntaxError = findJsonSyntaxError(text);
+  if (syntaxError !== null) throw new Error(`The metadata is not valid JSON: ${syntaxError.advice}.`);
   return text
     .replaceAll(/[\t\r\n]+/g, " ")
     .replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);

@@ -33,8 +33,9 @@ export interface ChangePlan {
 
 /** Returns the plan, or a refusal with its reason. The refusal says if `force` overrides it. */
 export function planChange({ changes, force }: ChangeRequest, view: GroupView): ChangePlan | Refused {
-  const mistake = requestError(changes) ?? changes.map((change) => changeError(change, force, view)).find(Boolean);
-  if (mistake !== undefined) return mistake;
+  const validationError =
+    requestError(changes) ?? changes.map((change) => changeError(change, force, view)).find(Boolean);
+  if (validationError !== undefined) return validationError;
   const memberChanges = changes.map(memberChangeOf);
   const before = view.configuration;
   const outcome = changeConfiguration(before, { changes: memberChanges, transition: "auto" });

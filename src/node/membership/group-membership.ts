@@ -358,8 +358,9 @@ export class FrameValidator {
   /** An impossible number, once stored, would keep this node out of its group for good. */
   private checkMessages({ from, messages }: Frame): void {
     const { term } = this.host.view();
-    const mistake = messages.map((message) => messageError(message, term)).find((found) => found !== null);
-    if (mistake !== undefined) throw refused({ code: "bad_request", message: `${from} sent ${mistake}` });
+    const validationError = messages.map((message) => messageError(message, term)).find((found) => found !== null);
+    if (validationError !== undefined)
+      throw refused({ code: "bad_request", message: `${from} sent ${validationError}` });
   }
 
   private considerGroup(otherId: string, peer: NodeId): void {

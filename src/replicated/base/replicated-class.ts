@@ -169,7 +169,7 @@ export interface ReplicatedClass extends Transactions {
   /** The definitions that its constructor runs. */
   readonly definitions?: readonly Statement[];
   /** A mistake in the class that every call reports; null if none is known. */
-  mistake(): Error | null;
+  validationError(): Error | null;
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */
   enter(scope: Scope): () => void;
   /**

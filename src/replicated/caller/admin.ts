@@ -138,11 +138,11 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
 
 /** Checks nodes by the rules of `RAFT_MEMBERS`, but names the caller's argument. @param byAt the position of the argument `by` */
 function readNodes(nodes: readonly ObjectNode[], byAt?: number): readonly MemberSpecification[] {
-  const named = (mistake: string): string =>
-    `${mistake.replace(/.*RAFT_MEMBERS/, "The argument nodes").replace(`nodes[${byAt}]`, "by")}.`;
+  const named = (problem: string): string =>
+    `${problem.replace(/.*RAFT_MEMBERS/, "The argument nodes").replace(`nodes[${byAt}]`, "by")}.`;
   try {
-    return readMembers({ RAFT_MEMBERS: Array.isArray(nodes) ? nodes : [] }, (mistake) =>
-      logAccess({ event: "field_warning", reason: named(mistake) }),
+    return readMembers({ RAFT_MEMBERS: Array.isArray(nodes) ? nodes : [] }, (problem) =>
+      logAccess({ event: "field_warning", reason: named(problem) }),
     );
   } catch (error) {
     throw new ApiError("invalid_parameter", named((error as Error).message));

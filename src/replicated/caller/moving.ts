@@ -104,10 +104,10 @@ export function movingRoute(
   };
   // During a deploy, the old object can still run a version without `$move`.
   const notMoved = (error: unknown): null => {
-    const mistake = mistakeBehind(error);
-    if (mistake === undefined || reported.has(sides.from)) return null;
+    const validationError = validationErrorBehind(error);
+    if (validationError === undefined || reported.has(sides.from)) return null;
     reported.add(sides.from);
-    logAccess({ event: "move_failed", name: name ?? null, reason: mistake.message });
+    logAccess({ event: "move_failed", name: name ?? null, reason: validationError.message });
     return null;
   };
   return async <Result>(call: RoutedCall<Result>): Promise<Result> => {
@@ -166,7 +166,7 @@ export async function sweep(
   const move = async (): Promise<string | null> =>
     await open().$move({ ...options, name, namespaceId: namespaceId(namespace), isSweep: true });
   const destination = await move().catch((error: unknown) => {
-    if (!String(error).includes(restartsToMove)) throw mistakeBehind(error) ?? error;
+    if (!String(error).includes(restartsToMove)) throw validationErrorBehind(error) ?? error;
     return move();
   });
   return destination === null ? "plain" : "replicated";
@@ -175,7 +175,7 @@ export async function sweep(
 export const restartsToMove = "The object restarts in order to move. Call again.";
 
 /** Explains the error of `$move` in a class that is not `movable`. */
-function mistakeBehind(cause: unknown): TypeError | undefined {
+function validationErrorBehind(cause: unknown): TypeError | undefined {
   if (String(cause).includes("is replicated. Use replicas(binding)")) {
     return new TypeError(`movingFrom() got the binding of a replicated class. ${swappedAdvice}`, { cause });
   }

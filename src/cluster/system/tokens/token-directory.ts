@@ -39,7 +39,7 @@ export class TokenDirectory extends RecordCache<Known> {
     const check = async (lookup: LookupContext, maxAgeMs?: number): Promise<Access> => {
       const token = await this.get(id, lookup, maxAgeMs);
       if (token !== undefined) {
-        const reason = mistakeIn(token.record, digest, Date.now());
+        const reason = validationError(token.record, digest, Date.now());
         const isPeerOf = (name: string): Promise<boolean> =>
           this.names.hasPrefixesOf(name, token.record, { env, keepAlive });
         const prefixesOfName = (name: string) => this.names.prefixesOf(name, { env, keepAlive });
@@ -53,7 +53,7 @@ export class TokenDirectory extends RecordCache<Known> {
 }
 
 /** Null if the secret with this digest is valid. */
-function mistakeIn({ secrets, expiresAtMs }: TokenRecord, digest: string, nowMs: number): string | null {
+function validationError({ secrets, expiresAtMs }: TokenRecord, digest: string, nowMs: number): string | null {
   const valid = secrets.filter(({ sha256, untilMs }) => matchesSecret(digest, sha256) && (untilMs ?? Infinity) > nowMs);
   if (valid.length === 0) return "wrong_secret";
   return expiresAtMs !== null && expiresAtMs <= nowMs ? "expired" : null;

@@ -13,8 +13,8 @@ const otherQuotes = "'`\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb";
 type Expected = "value" | "first value" | "name" | "first name" | "colon" | "comma";
 
 /** A sentence with the position and the cause. */
-export function jsonMistake(text: string): string {
-  const { at, cause } = new JsonScanner(text).mistake();
+export function describeJsonError(text: string): string {
+  const { at, cause } = new JsonScanner(text).firstError();
   const { line, start } = lineAt(text, at);
   const column = `column ${at - start + 1}`;
   return `${["\n", "\r"].some((end) => text.trim().includes(end)) ? `Line ${line}, ${column}` : `C${column.slice(1)}`}: ${cause}.`;
@@ -33,8 +33,8 @@ export function lineAt(text: string, offset: number): { readonly line: number; r
 }
 
 /** Returns the offset of the first mistake, or the length of a text that ends early. */
-export function jsonMistakeOffset(text: string): number {
-  return new JsonScanner(text).mistake().at;
+export function jsonErrorOffset(text: string): number {
+  return new JsonScanner(text).firstError().at;
 }
 
 class JsonScanner {
@@ -48,7 +48,7 @@ class JsonScanner {
     this.text = text;
   }
 
-  mistake(): { readonly at: number; readonly cause: string } {
+  firstError(): { readonly at: number; readonly cause: string } {
     for (;;) {
       this.take(space);
       if (this.at === this.text.length) return { at: this.at, cause: this.causeAtEnd() };

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { jsonMistake } from "../../src/support/json-mistake.ts";
+import { describeJsonError } from "../../src/support/json-error.ts";
 
 test.each([
   ['{"a":1,}', "Column 8: JSON does not allow a comma before }."],
@@ -20,7 +20,7 @@ test.each([
   ["--x\r\nContent-Disposition: form-data", "Line 1, column 1: this is a multipart form: send only the file."],
   ["key=value", "Column 1: key=value is not a JSON value."],
 ])("%s", (text, sentence) => {
-  expect(jsonMistake(text)).toBe(sentence);
+  expect(describeJsonError(text)).toBe(sentence);
 });
 
 test("a text with one character changed is never called valid, and a valid text has no mistake but its depth", () => {
@@ -34,11 +34,13 @@ test("a text with one character changed is never called valid, and a valid text 
       } catch {
         isValid = false;
       }
-      expect(jsonMistake(changed).endsWith("it is nested too deeply.")).toBe(isValid);
+      expect(describeJsonError(changed).endsWith("it is nested too deeply.")).toBe(isValid);
     }),
   );
 });
 
 test("a mistake behind a string of millions of characters is found", () => {
-  expect(jsonMistake(`["${"x\\n".repeat(2_000_000)}"}`)).toBe("Column 6000004: } has no matching opening bracket.");
+  expect(describeJsonError(`["${"x\\n".repeat(2_000_000)}"}`)).toBe(
+    "Column 6000004: } has no matching opening bracket.",
+  );
 });

@@ -2,9 +2,9 @@
 
 const prefix = "Invalid setting: ";
 
-/** @param mistake begins with the name of the setting */
-export function settingError(mistake: string): Error {
-  return new Error(prefix + mistake);
+/** @param problem begins with the name of the setting */
+export function settingError(problem: string): Error {
+  return new Error(prefix + problem);
 }
 
 /** Goes by the message, because the class of an error does not survive a call to an object. */
@@ -13,7 +13,7 @@ export function isSettingError(message: string | undefined): boolean {
 }
 
 /** Takes a mistake that 0.2.0 has ignored, and that therefore stops nothing. */
-export type Warn = (mistake: string) => void;
+export type Warn = (problem: string) => void;
 
 export function warnOfUnknown(table: object, known: readonly string[], path: string, warn: Warn | undefined): void {
   for (const name of Object.keys(table)) {
