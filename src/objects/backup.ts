@@ -5,7 +5,7 @@ import { deleteUnlocked, ignoringLock, isLocked } from "../cluster/base/bucket.t
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
-import type { BackupStanding } from "../replicated/base/replicated-class.ts";
+import type { BackupStatus } from "../replicated/base/replicated-class.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
 import { idOf, isUnique } from "../replicated/calls/ids.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
@@ -15,7 +15,7 @@ import { putStream } from "../cluster/streams/export-bucket.ts";
 import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
-import { readStanding } from "../replicated/transfer/registration.ts";
+import { readBackupStatus } from "../replicated/transfer/registration.ts";
 
 export interface BackupJob {
   readonly registry: Registry;
@@ -46,14 +46,14 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
   const done = job.notices.map(({ key }) => key);
   let backup: ObjectBackup | null = null;
   try {
-    const before = await readStanding(target).catch(ignoring("group_deleted"));
+    const before = await readBackupStatus(target).catch(ignoring("group_deleted"));
     const made = await alreadyMade(job, before);
-    const standing = made ? before : before && (await begin(job, before, done).catch(ignoring("group_deleted")));
-    if (standing?.state === "present") {
-      backup = made ?? (await (job.admit?.(standing.bytes, () => save(job)) ?? save(job)));
-      await list(job, standing, backup);
-    } else if (standing?.state !== "absent") {
-      await registry.register({ group, name: plainGroupOf(group), state: standing?.state ?? "deleted" });
+    const backupStatus = made ? before : before && (await begin(job, before, done).catch(ignoring("group_deleted")));
+    if (backupStatus?.state === "present") {
+      backup = made ?? (await (job.admit?.(backupStatus.bytes, () => save(job)) ?? save(job)));
+      await list(job, backupStatus, backup);
+    } else if (backupStatus?.state !== "absent") {
+      await registry.register({ group, name: plainGroupOf(group), state: backupStatus?.state ?? "deleted" });
     }
     await registry.delete(done);
     return backup;
@@ -74,9 +74,9 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
 /** Returns the backup that has answered notices which a lock has kept. Otherwise each trigger would store the same state again. */
 async function alreadyMade(
   { registry, target, notices, meetsLock }: BackupJob,
-  standing: BackupStanding | undefined,
+  backupStatus: BackupStatus | undefined,
 ): Promise<ObjectBackup | undefined> {
-  if (meetsLock !== true || standing?.isChanged !== false) return undefined;
+  if (meetsLock !== true || backupStatus?.isChanged !== false) return undefined;
   const [newest] = await registry.backups(target.group);
   const asking = notices.filter((notice) => !("reason" in notice && isLocked(notice.reason)));
   return newest !== undefined && asking.every(({ timeMs }) => timeMs < newest.timeMs) ? newest : undefined;
@@ -91,7 +91,7 @@ async function save({ registry, target, reason }: BackupJob): Promise<ObjectBack
 
 async function list(
   { registry, target, reason }: BackupJob,
-  { name, isWrapped, round }: BackupStanding,
+  { name, isWrapped, round }: BackupStatus,
   lastBackup: ObjectBackup,
 ): Promise<void> {
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
@@ -105,15 +105,15 @@ async function list(
  *
  * @param done receives the key of the object's own last notice
  */
-async function begin({ registry, target }: BackupJob, before: BackupStanding, done: string[]): Promise<BackupStanding> {
+async function begin({ registry, target }: BackupJob, before: BackupStatus, done: string[]): Promise<BackupStatus> {
   if (before.state === "absent") return before;
   const { noticeMs, round } = before;
   if (noticeMs !== null) done.push(registry.noticeOf(target.group, noticeMs, round).key);
   const result = decodeResult((await clientOf(target).propose(target, encodeBackupBegin(), true)).body);
   if (result.kind === "threw") throw result.error;
-  const standing = await readStanding(target);
+  const backupStatus = await readBackupStatus(target);
   // A leader of an earlier release ignores the command.
-  if (standing.round > round) return standing;
+  if (backupStatus.round > round) return backupStatus;
   throw new ApiError("unavailable", "The object has not begun the backup. Retry when the deploy is over.");
 }
 

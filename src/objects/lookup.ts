@@ -11,7 +11,7 @@ import { type Target, within } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
-import { readStanding } from "../replicated/transfer/registration.ts";
+import { readBackupStatus } from "../replicated/transfer/registration.ts";
 
 /** An `absent` object has backups of another deployment, and does not exist in this one. */
 export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
@@ -100,8 +100,8 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
 /** A group without a leader may hold the object, and an operator needs to see its nodes. */
 async function askState(target: Target): Promise<ListedObject["state"]> {
   if (!(await clientOf(target).exists(target))) return "absent";
-  const standing = await readStanding(within(target, 2 * maxStatusMs)).catch(returning());
-  return standing instanceof ApiError ? "present" : standing.state;
+  const backupStatus = await readBackupStatus(within(target, 2 * maxStatusMs)).catch(returning());
+  return backupStatus instanceof ApiError ? "present" : backupStatus.state;
 }
 
 /** Returns the last backup of an earlier deployment, if the object has begun again in this one without such a backup. */

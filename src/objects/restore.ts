@@ -13,7 +13,7 @@ import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { getStream } from "../cluster/streams/export-bucket.ts";
 import { haveSamePages } from "../replicated/transfer/export-format.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
-import { offerName, readStanding } from "../replicated/transfer/registration.ts";
+import { offerName, readBackupStatus } from "../replicated/transfer/registration.ts";
 import { restoreObject } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
@@ -73,8 +73,8 @@ export async function restoreBackup(
   backup: ObjectBackup,
 ): Promise<ObjectBackup | null> {
   const [{ registry }, { name, group, state }] = [found, object];
-  const standing = state === "absent" ? undefined : await readStanding(target).catch(ignoring("group_deleted"));
-  if (standing?.state === "moved") {
+  const backupStatus = state === "absent" ? undefined : await readBackupStatus(target).catch(ignoring("group_deleted"));
+  if (backupStatus?.state === "moved") {
     throw new ApiError("invalid_parameter", "This object's data is in its plain class. Move it here before a restore.");
   }
   let saved: ObjectBackup | null = null;
@@ -100,7 +100,7 @@ async function saveForUndo(
   { backups }: FoundObject,
   backup: ObjectBackup,
 ): Promise<ObjectBackup | null> {
-  const { state, isHalfRestored } = await readStanding(target);
+  const { state, isHalfRestored } = await readBackupStatus(target);
   if (state === "absent") return null;
   const later = backups.filter((one) => one.registry === found.registry.id && one.timeMs > backup.timeMs);
   // No backup succeeds in this state, so that of the first attempt is still the newest.

@@ -24,7 +24,7 @@ import { hasStore } from "../env.ts";
 import { classTarget } from "../replicated/calls/deployment.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { groupOf, plainGroupOf } from "../replicated/calls/object-names.ts";
-import { readStanding } from "../replicated/transfer/registration.ts";
+import { readBackupStatus } from "../replicated/transfer/registration.ts";
 import { forObject } from "./advice.ts";
 import {
   findClass,
@@ -134,24 +134,24 @@ async function show(call: RouteCall): Promise<Response> {
   const isAbsent = object.state === "absent";
   const report = isAbsent ? undefined : await reportGroup(clientOf(target), target).catch(ignoring("group_deleted"));
   const [read, failures, contacts] = await Promise.all([
-    report?.newest && readStanding(within(target, 2 * maxStatusMs), "stale").catch(returning()),
+    report?.newest && readBackupStatus(within(target, 2 * maxStatusMs), "stale").catch(returning()),
     found.registry.failures(1, object.group),
     report && findUnheardPeers(clientOf(target), target, report),
   ]);
-  const standing = read instanceof ApiError ? undefined : read;
-  const state = report === undefined && !isAbsent ? "deleted" : (standing?.state ?? object.state);
+  const backupStatus = read instanceof ApiError ? undefined : read;
+  const state = report === undefined && !isAbsent ? "deleted" : (backupStatus?.state ?? object.state);
   const group = contacts && groupStateOf(contacts.report);
   const findings = failures.map(({ reason }) =>
     finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again."),
   );
-  const isHalfRestored = standing?.isHalfRestored === true;
+  const isHalfRestored = backupStatus?.isHalfRestored === true;
   const health =
     group && forObject(healthOf(group, isHalfRestored ? [halfRestored()] : findings, target.members, contacts.unheard));
   const body = {
     class: found.name,
     ...entryJson(found, { ...object, state }),
     planned: isPlanned(found),
-    changed: state === "present" && (standing?.isChanged !== false || failures.length > 0),
+    changed: state === "present" && (backupStatus?.isChanged !== false || failures.length > 0),
     leader: group?.leader ?? null,
     quiescent: group?.quiescent ?? false,
     size_bytes: contacts?.report.newest?.status.store?.bytes ?? null,

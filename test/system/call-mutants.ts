@@ -4,7 +4,7 @@ import { equalBytes } from "../../src/bytes/compare.ts";
 import { Api } from "../../src/client/transport/api.ts";
 import { RaftError } from "../../src/client/base/errors.ts";
 import { Place, type WaiterRequest } from "../../src/cluster/coordination/place.ts";
-import type { Standing } from "../../src/cluster/coordination/waiter.ts";
+import type { QueuePosition } from "../../src/cluster/coordination/waiter.ts";
 import type { CommandBody, TxnOperation } from "../../src/kv/model.ts";
 import { Commands } from "../../src/kv/store/commands.ts";
 import { Deduplicator } from "../../src/kv/store/idempotency/deduplicator.ts";
@@ -86,7 +86,7 @@ export const callMutants: readonly Mutant[] = [
 
 export function admitFirstWaiter(): Undo {
   return patchMethod(Place.prototype, "take", async (self, inputs, original) => {
-    const standing = (await original(...inputs)) as Standing;
+    const standing = (await original(...inputs)) as QueuePosition;
     return standing.ahead === (self["request"] as WaiterRequest).slots ? { ...standing, ahead: 0 } : standing;
   });
 }

@@ -4,7 +4,7 @@ import { concatenate } from "../../bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
-import type { Standing } from "../../cluster/coordination/waiter.ts";
+import type { QueuePosition } from "../../cluster/coordination/waiter.ts";
 import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
@@ -40,8 +40,8 @@ async function enterQueue(call: GroupRequest): Promise<Response> {
   const [wanted, ttlMs] = [waiterRequestOf(call, request.signal), leaseTtlMsOf(parameters)];
   const idempotencyKey = { key: idempotencyKeyOf(headers) ?? crypto.randomUUID(), session: "" };
   const taking = new Place(wanted).take(value, ttlMs === undefined ? undefined : { ttlMs, idempotencyKey });
-  const standing = await outliving(call, taking);
-  return jsonResponse(200, standingJson(standing, wanted), standing.position);
+  const queuePosition = await outliving(call, taking);
+  return jsonResponse(200, queuePositionJson(queuePosition, wanted), queuePosition.position);
 }
 
 /** Returns a stream of one event, `standing` or `failure`. The comments before it reveal that the client has disconnected. */
@@ -59,8 +59,8 @@ async function awaitTurn(call: GroupRequest): Promise<Response> {
   const waiting = outliving(call, new Place(wanted).wait(waiter, waitMs));
   memoryOf(request).keepUntil(waiting);
   const outcome = async (): Promise<object> => {
-    const standing = await waiting;
-    if (standing !== undefined) return standingJson(standing, wanted);
+    const queuePosition = await waiting;
+    if (queuePosition !== undefined) return queuePositionJson(queuePosition, wanted);
     if (parameters.text("kind") === "permits") throw new ApiError("lock_not_held", "The place in the queue was lost.");
     throw storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
   };
@@ -97,7 +97,7 @@ function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Ar
   return { name: storedName(kind, checkedName(given)), ending: BigInt(lease).toString(16), slots: 1 };
 }
 
-function standingJson({ waiter, ahead }: Standing, { slots }: WaiterRequest): object {
+function queuePositionJson({ waiter, ahead }: QueuePosition, { slots }: WaiterRequest): object {
   if (waiter === undefined) return { held: false, ahead, place: null };
   const place = { ...keyJson(waiter.key), token: waiter.token, mod_revision: waiter.modRevision };
   return ahead < slots ? { held: true, place } : { held: false, ahead, place };

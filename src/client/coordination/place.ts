@@ -11,7 +11,7 @@ import { Clock, defaultTtlMs, Keeper, keeping, type KeepOptions, type KeptPlace 
 import { backoffMs, pause } from "../base/limit.ts";
 import { outlive, RequestHold } from "../base/outlive.ts";
 import type { Bytes } from "../base/types.ts";
-import { maxPollMs, type Standing, type Contender } from "./waiting.ts";
+import { maxPollMs, type QueuePosition, type Contender } from "./waiting.ts";
 
 export interface PlaceOptions extends KeepOptions {
   /** How long to wait. Default: without limit. */
@@ -91,10 +91,10 @@ export async function contend<Result>(
   const { ttlMs = defaultTtlMs, signal } = options;
   const lost = wanted.kind === "elections" ? "not_elected" : "lock_not_held";
   const progress = { isDecided: false };
-  const conclude = async (keeper: Keeper, standing: Standing): Promise<Result> => {
+  const conclude = async (keeper: Keeper, queuePosition: QueuePosition): Promise<Result> => {
     progress.isDecided = true;
-    if (!standing.held) return outcomes.refused(standing.ahead);
-    const [{ kind, name }, { token, key }] = [wanted, standing.place];
+    if (!queuePosition.held) return outcomes.refused(queuePosition.ahead);
+    const [{ kind, name }, { token, key }] = [wanted, queuePosition.place];
     // `once` checks its claim when it stores the result.
     keeper.begin(kind === "once" ? undefined : { kind, name, token, key });
     return await outcomes.held({ lease: keeper.lease, signal: keeper.signal, token, key }, keeper);
@@ -136,7 +136,7 @@ class WaiterCalls {
     this.#wanted = wanted;
   }
 
-  async grantAndTake(ttlMs: number, signal: AbortSignal | undefined): Promise<Standing> {
+  async grantAndTake(ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePosition> {
     const api = this.#api;
     let underWay: Promise<unknown> | undefined;
     const request = (left: CallOptions) => this.#take(left, ttlMs, (attempt) => void (underWay = attempt));
@@ -154,28 +154,28 @@ class WaiterCalls {
   }
 
   /** Waits until the place is admitted or given up. The wait outlasts an outage for as long as the lease does. */
-  async untilDecided(first: Standing, signal: AbortSignal, hold: RequestHold): Promise<Standing> {
-    let standing: Standing | undefined = first;
+  async untilDecided(first: QueuePosition, signal: AbortSignal, hold: RequestHold): Promise<QueuePosition> {
+    let queuePosition: QueuePosition | undefined = first;
     for (let failures = 0; ;) {
       try {
         // The server deletes the place of a wait that has lost its connection, unless the client takes it again.
-        standing ??= await this.#take({ signal });
-        if (standing.held || standing.place === null) return standing;
-        standing = await hold.except(this.#wait(standing.place, signal));
+        queuePosition ??= await this.#take({ signal });
+        if (queuePosition.held || queuePosition.place === null) return queuePosition;
+        queuePosition = await hold.except(this.#wait(queuePosition.place, signal));
         failures = 0;
       } catch (error) {
         if (!(error instanceof RaftError) || !isTransient(error) || signal.aborted) throw error;
         if (Date.now() >= this.#wanted.endMs) return { held: false, ahead: null, place: null };
         // If a proxy cuts every wait, the pauses must stay short enough to keep the position.
-        if (standing !== undefined && error.code === "unreachable") failures = Math.min(failures, 2);
-        standing = undefined;
+        if (queuePosition !== undefined && error.code === "unreachable") failures = Math.min(failures, 2);
+        queuePosition = undefined;
         failures += 1;
         await pause(backoffMs(failures - 1, firstRetryMs, maxRetryMs), signal);
       }
     }
   }
 
-  #take(options: CallOptions, ttlMs?: number, onAbandoned?: ApiRequest["onAbandoned"]): Promise<Standing> {
+  #take(options: CallOptions, ttlMs?: number, onAbandoned?: ApiRequest["onAbandoned"]): Promise<QueuePosition> {
     const { value = "", endMs } = this.#wanted;
     const request = {
       ...this.#request("", { ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`, stay: Date.now() < endMs }),
@@ -183,20 +183,27 @@ class WaiterCalls {
       body: bytesOf(value),
       onAbandoned,
     };
-    return this.#api.call(request, options, (text) => jsonWith<Standing>(text, "held", "place"));
+    return this.#api.call(request, options, (text) => jsonWith<QueuePosition>(text, "held", "place"));
   }
 
-  async #wait({ token, mod_revision }: NonNullable<Standing["place"]>, signal: AbortSignal): Promise<Standing> {
+  async #wait(
+    { token, mod_revision }: NonNullable<QueuePosition["place"]>,
+    signal: AbortSignal,
+  ): Promise<QueuePosition> {
     const leftMs = Math.max(0, Math.floor(this.#wanted.endMs - Date.now()));
     const waitMs = Math.min(leftMs, maxPollMs);
     const query = { token, mod_revision, wait: `${waitMs}ms`, stay: waitMs < leftMs };
     const request = { ...this.#request("/wait", query), waitMs, repeatable: false };
-    const standing = await this.#api.call(request, { signal }, (text) => eventIn(text, "standing") as Standing);
+    const queuePosition = await this.#api.call(
+      request,
+      { signal },
+      (text) => eventIn(text, "standing") as QueuePosition,
+    );
     // The caller's own `fetch` may ignore the signal once the response has begun.
     if (signal.aborted) throw endedError(signal, false);
     // A stream has no bookmark, and the stale reads of the work must include the writes of the previous holder.
     this.#api.needsBookmark = true;
-    return standing;
+    return queuePosition;
   }
 
   #request(end: string, more: object) {

@@ -22,7 +22,7 @@ interface QueuedKey {
 }
 
 /** A caller without a place has been refused. `ahead` is null if the store could not be reached. */
-export type Standing =
+export type QueuePosition =
   | { readonly held: true; readonly place: QueuedKey }
   | { readonly held: false; readonly ahead: number | null; readonly place: QueuedKey | null };
 

@@ -9,7 +9,7 @@ import type { StoreClient } from "../store/store.ts";
 import { OwnLease } from "./own-lease.ts";
 import { type Entered, type OwnWait, Place, type WaiterLease } from "./place.ts";
 import type { WaitQueue } from "./wait-queue.ts";
-import type { Standing, Waiter } from "./waiter.ts";
+import type { QueuePosition, Waiter } from "./waiter.ts";
 
 export interface AcquireRequest {
   readonly value: Uint8Array;
@@ -63,12 +63,18 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
     const entered = await place.enter(value, { alone: waitMs === 0, repetition });
     const { waiter, isForeign, count, position } = entered;
     if (waiter !== undefined) {
-      const standing = (await refresh(queue, waiter, entered)) ? await place.standingAfter(entered) : undefined;
+      const queuePosition = (await refresh(queue, waiter, entered))
+        ? await place.queuePositionAfter(entered)
+        : undefined;
       // The waiter is gone, so it can be added again.
-      if (standing?.waiter === undefined) continue;
-      if (standing.ahead === 0) await place.finish(waiter, standing);
-      if (standing.ahead === 0 || waitMs === 0) return acquiredOf(standing);
-      const last = await place.wait(waiter, waitMs, isOwn ? ownWait(queue, waiter, lease.ttlMs, standing) : undefined);
+      if (queuePosition?.waiter === undefined) continue;
+      if (queuePosition.ahead === 0) await place.finish(waiter, queuePosition);
+      if (queuePosition.ahead === 0 || waitMs === 0) return acquiredOf(queuePosition);
+      const last = await place.wait(
+        waiter,
+        waitMs,
+        isOwn ? ownWait(queue, waiter, lease.ttlMs, queuePosition) : undefined,
+      );
       if (last === undefined) throw leaseEnded();
       return acquiredOf(isOwn && last.ahead > 0 ? { ...last, waiter: undefined } : last);
     }
@@ -90,13 +96,13 @@ async function refresh(queue: WaitQueue, waiter: Waiter, entered: Entered): Prom
   return txn.succeeded;
 }
 
-function ownWait(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: Standing): OwnWait {
+function ownWait(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): OwnWait {
   const end = new AbortController();
   const lease = new OwnLease(queue, waiter, ttlMs, (denial) => end.abort(denial ?? leaseEnded()));
   return { lease, ended: end.signal, entered };
 }
 
-function acquiredOf({ waiter, ahead, revision, position }: Standing): Acquired {
+function acquiredOf({ waiter, ahead, revision, position }: QueuePosition): Acquired {
   const isFirst = waiter !== undefined && ahead === 0;
   return isFirst ? { held: true, waiter, revision, position } : { held: false, waiter, ahead, position };
 }

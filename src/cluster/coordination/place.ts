@@ -17,7 +17,7 @@ import { enterWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";
 import type { WaitQueue } from "./wait-queue.ts";
-import { type QueueMoment, type Standing, type Waiter, waiterOf } from "./waiter.ts";
+import { type QueueMoment, type QueuePosition, type Waiter, waiterOf } from "./waiter.ts";
 
 /** An existing lease, or the TTL of one that the request creates for itself. A waiter lasts as long as its lease. */
 export type WaiterLease = LeaseId | { readonly ttlMs: number };
@@ -76,10 +76,10 @@ export interface OwnWait {
   /** Aborted if the lease can no longer be renewed. The wait then throws the reason. */
   readonly ended: AbortSignal;
   /** The standing before the wait, which is also the outcome if the group is too busy for a last look. */
-  readonly entered: Standing;
+  readonly entered: QueuePosition;
 }
 
-type Turn = Standing & { readonly isFresh?: boolean };
+type Turn = QueuePosition & { readonly isFresh?: boolean };
 
 /** A client whose connection has broken has this long to take its place again, and so to keep its position. */
 const reconnectMs = 1000;
@@ -94,17 +94,17 @@ export class Place {
   }
 
   /** Enters and returns the standing, for a client that waits in a later request. */
-  async take(value: Uint8Array, grant?: Grant): Promise<Standing> {
+  async take(value: Uint8Array, grant?: Grant): Promise<QueuePosition> {
     const { queue, slots, stays } = this.request;
     const entered = await this.enter(value, { alone: slots === 1 && !stays, repetition: { harmless: true }, grant });
     const { waiter } = entered;
-    let standing = await this.standingAfter(entered);
-    if (standing === undefined) return await this.take(value);
-    if (waiter === undefined) return standing;
-    if (standing.ahead >= slots && !stays) standing = await queue.giveUp(waiter, slots);
+    let queuePosition = await this.queuePositionAfter(entered);
+    if (queuePosition === undefined) return await this.take(value);
+    if (waiter === undefined) return queuePosition;
+    if (queuePosition.ahead >= slots && !stays) queuePosition = await queue.giveUp(waiter, slots);
     // A request that finds the key may be a delayed attempt, whose client already works.
-    if (entered.isNew) await this.finish(waiter, standing);
-    return standing;
+    if (entered.isNew) await this.finish(waiter, queuePosition);
+    return queuePosition;
   }
 
   /**
@@ -138,7 +138,7 @@ export class Place {
    * Reads the rank if the count does not tell it. Keys that a restore has written together share a token, so such a waiter needs
    * a new one. It then leaves, the result is undefined, and the caller must enter again.
    */
-  async standingAfter({ waiter, count, isNew, revision, position }: Entered): Promise<Standing | undefined> {
+  async queuePositionAfter({ waiter, count, isNew, revision, position }: Entered): Promise<QueuePosition | undefined> {
     const { queue, slots } = this.request;
     if (waiter === undefined) return { waiter, ahead: count, revision, position };
     if (isNew || count <= slots) return { waiter, ahead: count - 1, revision, position };
@@ -148,12 +148,12 @@ export class Place {
   }
 
   /** Waits until the place is admitted or the time is over. Returns undefined if the place no longer exists. */
-  async wait(waiter: Waiter, waitMs: number, own?: OwnWait): Promise<Standing | undefined> {
+  async wait(waiter: Waiter, waitMs: number, own?: OwnWait): Promise<QueuePosition | undefined> {
     const { queue, signal } = this.request;
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(new WaitTimeout("the wait has timed out")), waitMs);
     let slot: Slot | undefined;
-    let standing: Standing | undefined;
+    let queuePosition: QueuePosition | undefined;
     try {
       slot = enterWatch(queue.store.target, queue.span);
       queue.store.target.memory?.leaveRequests?.();
@@ -164,29 +164,32 @@ export class Place {
       });
       // A new holder must have the whole TTL of the request's lease.
       const hasEnded = this.isAdmitted(turn) && turn?.isFresh !== true && (await own?.lease.renew()) === false;
-      standing = hasEnded ? undefined : turn;
-      return standing;
+      queuePosition = hasEnded ? undefined : turn;
+      return queuePosition;
     } finally {
       clearTimeout(timer);
       own?.lease.stop();
-      await this.finish(waiter, standing, slot, own?.lease);
+      await this.finish(waiter, queuePosition, slot, own?.lease);
     }
   }
 
   /**
    * Ends a request that has a place. `wait` and `take` do that themselves.
    *
-   * @param standing undefined if the request has no outcome
+   * @param queuePosition undefined if the request has no outcome
    */
-  async finish(waiter: Waiter, standing: Standing | undefined, slot?: Slot, own?: OwnLease): Promise<void> {
-    const steps = [this.isAdmitted(standing) ? own?.dropMargin() : undefined, this.deleteIfUnused(waiter, standing)];
+  async finish(waiter: Waiter, queuePosition: QueuePosition | undefined, slot?: Slot, own?: OwnLease): Promise<void> {
+    const steps = [
+      this.isAdmitted(queuePosition) ? own?.dropMargin() : undefined,
+      this.deleteIfUnused(waiter, queuePosition),
+    ];
     const work = Promise.all(steps.filter((step) => step !== undefined)).finally(() => slot?.release());
     if (this.request.background === undefined) await work;
     else this.request.background(work);
   }
 
-  private isAdmitted(standing: Standing | undefined): boolean {
-    return standing?.waiter !== undefined && standing.ahead < this.request.slots;
+  private isAdmitted(queuePosition: QueuePosition | undefined): boolean {
+    return queuePosition?.waiter !== undefined && queuePosition.ahead < this.request.slots;
   }
 
   private async turnOf(
@@ -204,7 +207,7 @@ export class Place {
   }
 
   /** The place may have been admitted just before the wait ended. */
-  private async lastLook(waiter: Waiter, own: OwnWait | undefined): Promise<Standing | undefined> {
+  private async lastLook(waiter: Waiter, own: OwnWait | undefined): Promise<QueuePosition | undefined> {
     const { queue, slots, stays, reconnects, signal } = this.request;
     if (signal.aborted && reconnects) return undefined;
     try {
@@ -219,12 +222,12 @@ export class Place {
   }
 
   /** If the client has given the lease and does not reconnect, the place stays until that lease ends. */
-  private async deleteIfUnused(waiter: Waiter, standing: Standing | undefined): Promise<void> {
+  private async deleteIfUnused(waiter: Waiter, queuePosition: QueuePosition | undefined): Promise<void> {
     const { queue, lease, reconnects, signal } = this.request;
     if (typeof lease === "object") {
       // Only this request knows the lease, and it hands the lease over only to a holder that is still connected.
-      const hasLeft = standing !== undefined && standing.waiter === undefined;
-      if (this.isAdmitted(standing) ? signal.aborted : !hasLeft) await queue.abandon(waiter);
+      const hasLeft = queuePosition !== undefined && queuePosition.waiter === undefined;
+      if (this.isAdmitted(queuePosition) ? signal.aborted : !hasLeft) await queue.abandon(waiter);
     } else if (reconnects && signal.aborted) {
       await pause(reconnectMs);
       await queue.abandon(waiter, keyHas(waiter.key, "mod", waiter.modRevision));

@@ -22,7 +22,7 @@ import {
   type Rank,
   rankIn,
   type Renewed,
-  type Standing,
+  type QueuePosition,
   type Waiter,
   type WaiterId,
   type WaiterName,
@@ -136,7 +136,7 @@ export class WaitQueue {
    *
    * With several slots, a refused caller must still revoke its lease: see `giveUpInSteps`.
    */
-  async giveUp(waiter: Waiter, slots: number): Promise<Standing> {
+  async giveUp(waiter: Waiter, slots: number): Promise<QueuePosition> {
     if (slots === 1) return await this.giveUpUnlessFirst(waiter);
     const command = { kind: "waiter", ...this.span, createRevision: waiter.token, action: "giveUp", slots } as const;
     const isAllowed = mayWrite(this.store.target.env, "0.5");
@@ -146,7 +146,7 @@ export class WaitQueue {
   }
 
   /** A waiter is first if all other keys are newer, which a transaction can compare under any rules. */
-  private async giveUpUnlessFirst(waiter: Waiter): Promise<Standing> {
+  private async giveUpUnlessFirst(waiter: Waiter): Promise<QueuePosition> {
     const { key, token } = waiter;
     const noneOlder = { ...this.span, target: "create", result: "greater", operand: token - 1 } as const;
     const compares = [keyHas(key, "create", token), noneOlder];

@@ -40,7 +40,7 @@ export interface Rank extends QueueMoment {
 }
 
 /** The position of a caller. */
-export interface Standing extends QueueMoment, Pick<Rank, "ahead"> {
+export interface QueuePosition extends QueueMoment, Pick<Rank, "ahead"> {
   /** Undefined if the caller is refused. */
   readonly waiter: Waiter | undefined;
 }

@@ -52,8 +52,8 @@ export async function proclaim(
 
 /** Also succeeds if the leader's key is already gone. */
 export async function resign(call: Call, { leader }: Received<typeof resignRequest>): Promise<HeaderResponse> {
-  const { queue, waiter, standing } = await findWaiter(call, requireLeaderKey(leader));
-  return { header: header(call, waiter === undefined ? standing : await queue.leave(waiter)) };
+  const { queue, waiter, rank } = await findWaiter(call, requireLeaderKey(leader));
+  return { header: header(call, waiter === undefined ? rank : await queue.leave(waiter)) };
 }
 
 export async function currentLeader(call: Call, { name }: Received<typeof leaderRequest>): Promise<LeaderResponse> {
@@ -98,10 +98,10 @@ function findLeader(call: Call, { span }: WaitQueue, revision: number): Promise<
 async function findWaiter(
   call: Call,
   { name, key, rev }: LeaderKey,
-): Promise<{ readonly queue: WaitQueue; readonly waiter: Waiter | undefined; readonly standing: QueueRank }> {
+): Promise<{ readonly queue: WaitQueue; readonly waiter: Waiter | undefined; readonly rank: QueueRank }> {
   const queue = new WaitQueue(call.store, name);
-  const standing = await queue.named(key);
-  return { queue, standing, waiter: standing.waiters.find(({ token }) => BigInt(token) === rev) };
+  const rank = await queue.named(key);
+  return { queue, rank, waiter: rank.waiters.find(({ token }) => BigInt(token) === rev) };
 }
 
 function requireLeaderKey(leaderKey: LeaderKey | null): LeaderKey {

@@ -28,9 +28,9 @@ export async function unlock(
 ): Promise<{ readonly header: ResponseHeader }> {
   if (key.length === 0) throw new StatusError("unknown", "etcdserver: key is not provided");
   const queue = new WaitQueue(call.store, key);
-  const standing = await queue.named(key);
-  const [waiter] = standing.waiters;
-  return { header: header(call, waiter === undefined ? standing : await queue.leave(waiter)) };
+  const rank = await queue.named(key);
+  const [waiter] = rank.waiters;
+  return { header: header(call, waiter === undefined ? rank : await queue.leave(waiter)) };
 }
 
 /** Waits until the caller is first in the queue for a name. */

@@ -101,7 +101,7 @@ export class WatchSession {
   /** The responses to the latest requests, in their order. */
   private readonly answers: Promise<void>[] = [];
   /** The newest revision and position that any watch has reported. */
-  private newest: Standing | undefined;
+  private newest: HeaderState | undefined;
   /** The newest revision of the messages that are sent, or wait only for the output. */
   private sentRevision = 0;
   /** How many progress requests are open. */
@@ -252,7 +252,7 @@ export class WatchSession {
 
   private async refuse(reason: string): Promise<void> {
     const refused = { watch_id: invalidId, created: true, canceled: true, cancel_reason: reason };
-    await this.send({ header: header(this.call, await this.standing()), ...refused });
+    await this.send({ header: header(this.call, await this.headerState()), ...refused });
   }
 
   /** The start revision was compacted. As in etcd, the watch is created and then canceled. */
@@ -270,7 +270,7 @@ export class WatchSession {
     if (this.watchers.size === 1 && this.answers.length === 1) await this.progressAnswered;
     const watcher = this.watchers.get(id);
     if (watcher === undefined) return;
-    const canceled = { header: header(this.call, await this.standing()), watch_id: id, canceled: true };
+    const canceled = { header: header(this.call, await this.headerState()), watch_id: id, canceled: true };
     await this.output.send(this, () => (this.remove(watcher) ? canceled : undefined));
   }
 
@@ -288,13 +288,13 @@ export class WatchSession {
     while (this.progressRequests > 0 && !this.closed) {
       const requests = this.progressRequests;
       // While the group has no leader, the watches wait for one and the request stays unanswered.
-      const standing = await this.readStatus().catch(returning());
-      if (!(standing instanceof ApiError)) await this.runRound(standing, requests);
+      const headerState = await this.readStatus().catch(returning());
+      if (!(headerState instanceof ApiError)) await this.runRound(headerState, requests);
       this.progressRequests -= requests;
     }
   }
 
-  private async runRound({ revision: present, position }: Standing, requests: number): Promise<void> {
+  private async runRound({ revision: present, position }: HeaderState, requests: number): Promise<void> {
     const revision = Math.max(present, this.sentRevision);
     const watchers = [...this.watchers.values()];
     // A client would resume such a watch before its start.
@@ -462,18 +462,18 @@ export class WatchSession {
     if (this.newest === undefined || revision >= this.newest.revision) this.newest = { revision, position };
   }
 
-  private async standing(): Promise<Standing> {
+  private async headerState(): Promise<HeaderState> {
     return this.newest ?? (await this.readStatus());
   }
 
-  private async readStatus(): Promise<Standing> {
+  private async readStatus(): Promise<HeaderState> {
     const { revision, position } = await this.call.store.query("status", { kind: "status" });
     this.see(revision, position);
     return { revision, position };
   }
 }
 
-interface Standing {
+interface HeaderState {
   readonly revision: number;
   readonly position: Position;
 }

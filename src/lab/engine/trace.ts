@@ -42,11 +42,11 @@ export class Trace implements Audience {
 
 function changesOf(before: Look, after: Look): string[] {
   const changes: string[] = [];
-  const standing = ({ role, term, leader }: Look): string => {
+  const describeRole = ({ role, term, leader }: Look): string => {
     const led = role === "follower" ? `, ${leader === null ? "no leader known" : `led by ${leader}`}` : "";
     return `${roleWords[role]} in term ${term}${led}`;
   };
-  if (standing(before) !== standing(after)) changes.push(`is ${standing(after)}`);
+  if (describeRole(before) !== describeRole(after)) changes.push(`is ${describeRole(after)}`);
   if (after.vote !== null && (after.vote !== before.vote || after.term !== before.term)) {
     changes.push(`votes for ${after.vote} in term ${after.term}`);
   }

@@ -29,7 +29,7 @@ interface Write extends ClientRequest {
 interface Read extends ClientRequest {
   readonly context: number;
   /** The node's role, term and leader at the start. If one changes, the core drops the read. */
-  readonly standing: string;
+  readonly roleText: string;
   /** The index of the last write that was committed before the read began. */
   readonly newestIndex: number;
 }
@@ -91,7 +91,7 @@ export class Requests {
       text: "has no answer",
       answer: null,
       context,
-      standing: standingOf(group, node),
+      roleText: describeRole(group, node),
       newestIndex,
     };
     this.reads.push(read);
@@ -118,7 +118,7 @@ export class Requests {
         read.answer = valueOf(disk.applied) ?? "nothing";
         if (disk.applied.length >= read.newestIndex) set(read, "done", `returns ${read.answer}`);
         else set(read, "stale", `returns ${read.answer}, although a later write was already committed`);
-      } else if (standingOf(group, id) !== read.standing) {
+      } else if (describeRole(group, id) !== read.roleText) {
         set(read, "failed", "is dropped without an answer, so its client has to try again");
       }
     }
@@ -145,7 +145,7 @@ export function valueOf(applied: readonly Entry[]): string | null {
   return last === undefined ? null : commandText(last);
 }
 
-function standingOf(group: ScenarioGroup, id: NodeId): string {
+function describeRole(group: ScenarioGroup, id: NodeId): string {
   const { role, term, leader } = group.raft(id);
   return `${role} ${term} ${leader}`;
 }

@@ -107,7 +107,7 @@ export interface ClassConstructor {
 }
 
 /** What the registry and a backup need to know of an object. */
-export interface BackupStanding {
+export interface BackupStatus {
   /** Null unless it is stored. */
   readonly name: string | null;
   /** `moved`: the plain object has the data. `absent`: this group has never held the object. */
@@ -125,9 +125,9 @@ export interface BackupStanding {
 /** The calls of an object to the bucket of the backups. Each returns false if it fails. `wasSaved`: a backup has begun before. */
 export interface Registrar {
   /** Notifies the bucket of a change, and then proposes the confirmation. */
-  notify(standing: BackupStanding, wasSaved: boolean, noticeMs: number, confirmation: Uint8Array): Promise<boolean>;
+  notify(backupStatus: BackupStatus, wasSaved: boolean, noticeMs: number, confirmation: Uint8Array): Promise<boolean>;
   /** Asks for a backup if the bucket has lost the object's entry, its notice or its last backup. */
-  verify(standing: BackupStanding, wasSaved: boolean): Promise<boolean>;
+  verify(backupStatus: BackupStatus, wasSaved: boolean): Promise<boolean>;
 }
 
 /** The object whose methods are called. */

@@ -5,7 +5,7 @@ import { isHalfRestored } from "../base/marks.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { findEntry, indexMethod } from "../calls/id-index.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
-import { type ChangeNotices, standingMethod } from "../transfer/change-notices.ts";
+import { type ChangeNotices, backupStatusMethod } from "../transfer/change-notices.ts";
 import { cutMethod, type CutRequest, type ExportCut } from "../transfer/export-cut.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
 import { halfRestored } from "../transfer/table-import.ts";
@@ -29,8 +29,8 @@ export function libraryRead(host: LibraryHost, { method, args }: Call): Uint8Arr
       return isWrapped === true ? returned(undefined) : null;
     case indexMethod:
       return returned(findEntry(sql, String(args[0]), isWrapped === true));
-    case standingMethod:
-      return returned(host.notices.standing());
+    case backupStatusMethod:
+      return returned(host.notices.backupStatus());
     case cutMethod:
       return encodeResult(host.exportCut.answer(args[0] as CutRequest, isWrapped), method);
     case exportMethod:

@@ -4,7 +4,7 @@ import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
-import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
+import type { BackupStatus, ReplicatedClass } from "../base/replicated-class.ts";
 import { storedName, storeName } from "../calls/ids.ts";
 import { type Command, encodePartCommand } from "../codec/call-codec.ts";
 import type { Effects } from "../effects/effects.ts";
@@ -13,8 +13,8 @@ import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
 
-/** The read that returns the `BackupStanding`. No class can have a method of this name. */
-export const standingMethod = "#backup";
+/** The read that returns the `BackupStatus`. No class can have a method of this name. */
+export const backupStatusMethod = "#backup";
 
 const marks = {
   /** The version of the tables at the start of the last backup. The next write deletes it. */
@@ -138,15 +138,15 @@ export class ChangeNotices implements Part {
   verify(): void {
     const { registrar } = this.host.object;
     if (registrar === undefined || Date.now() < this.verifyAtMs || this.owesNotice) return;
-    const standing = this.standing();
-    if (standing.state !== "present") return;
+    const backupStatus = this.backupStatus();
+    if (backupStatus.state !== "present") return;
     this.verifyAtMs = Date.now() + verifyEveryMs;
-    void registrar.verify(standing, this.wasSaved).then((isDone) => {
+    void registrar.verify(backupStatus, this.wasSaved).then((isDone) => {
       if (!isDone) this.verifyAtMs = Date.now() + firstPauseMs;
     });
   }
 
-  standing(): BackupStanding {
+  backupStatus(): BackupStatus {
     const { sql, partTables, object } = this.host;
     return {
       name: storedName(sql),
@@ -199,13 +199,13 @@ export class ChangeNotices implements Part {
 
   publish(): void {
     if (!this.owesNotice || this.isSending || this.appliedMs < this.quietUntilMs || !this.host.object.leads()) return;
-    const standing = this.standing();
-    const noticeMs = standing.noticeMs ?? Math.floor(Date.now());
+    const backupStatus = this.backupStatus();
+    const noticeMs = backupStatus.noticeMs ?? Math.floor(Date.now());
     const confirmation = encode("confirm", (writer) =>
-      writer.u53(standing.round).u53(noticeMs).u53(residenceIn(this.host.sql)),
+      writer.u53(backupStatus.round).u53(noticeMs).u53(residenceIn(this.host.sql)),
     );
     this.isSending = true;
-    void this.host.object.registrar?.notify(standing, this.wasSaved, noticeMs, confirmation).then((isSent) => {
+    void this.host.object.registrar?.notify(backupStatus, this.wasSaved, noticeMs, confirmation).then((isSent) => {
       this.isSending = false;
       if (isSent) this.verifyAtMs = Date.now() + verifyEveryMs;
       else this.quietUntilMs = this.appliedMs + firstPauseMs;

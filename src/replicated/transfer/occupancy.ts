@@ -3,7 +3,7 @@
 import type { Sql } from "../../state-machine.ts";
 import { readMark, residenceIn } from "../base/marks.ts";
 import { partNumbers } from "../base/parts.ts";
-import type { BackupStanding } from "../base/replicated-class.ts";
+import type { BackupStatus } from "../base/replicated-class.ts";
 import { nameMethod } from "../calls/ids.ts";
 import type { Command } from "../codec/call-codec.ts";
 import { sourcesIn } from "./move-marks.ts";
@@ -17,7 +17,7 @@ import { importMethod } from "./table-import.ts";
 export const blankMark = "blank";
 
 /** @param version of the tables */
-export function occupancyOf(sql: Sql, version: number): BackupStanding["state"] {
+export function occupancyOf(sql: Sql, version: number): BackupStatus["state"] {
   if (version === 0) return "absent";
   const residence = residenceIn(sql);
   if (residence > 0) return residence % 2 === 0 ? "present" : "moved";

@@ -10,12 +10,12 @@ import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { withTimeout } from "../../support/time.ts";
-import type { BackupStanding, Registrar } from "../base/replicated-class.ts";
+import type { BackupStatus, Registrar } from "../base/replicated-class.ts";
 import { namespaceOf } from "../calls/fan-out.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { plainGroupOf } from "../calls/object-names.ts";
 import { real } from "../sandbox/binding-values.ts";
-import { encodeListedName, standingMethod } from "./change-notices.ts";
+import { encodeListedName, backupStatusMethod } from "./change-notices.ts";
 import { isIndexGroup } from "../calls/id-index.ts";
 
 /** A call of R2 can't be aborted, but one that hangs must not prevent the next attempt. */
@@ -51,18 +51,18 @@ export function registrarOf(
       );
   };
   return {
-    notify: async (standing, wasSaved, noticeMs, confirmation) =>
-      (await attempt((registry) => notify(registry, group, { ...standing, noticeMs }, wasSaved))) &&
+    notify: async (backupStatus, wasSaved, noticeMs, confirmation) =>
+      (await attempt((registry) => notify(registry, group, { ...backupStatus, noticeMs }, wasSaved))) &&
       (await node.proposeHere(confirmation).catch(() => false)),
-    verify: (standing, wasSaved) =>
+    verify: (backupStatus, wasSaved) =>
       attempt(async (registry) => {
-        if (!(await isCovered(registry, group, standing))) await notify(registry, group, standing, wasSaved);
+        if (!(await isCovered(registry, group, backupStatus))) await notify(registry, group, backupStatus, wasSaved);
       }),
   };
 }
 
-async function notify(registry: Registry, group: string, standing: BackupStanding, wasSaved: boolean): Promise<void> {
-  const { name, state, round, noticeMs } = standing;
+async function notify(registry: Registry, group: string, backupStatus: BackupStatus, wasSaved: boolean): Promise<void> {
+  const { name, state, round, noticeMs } = backupStatus;
   if (state === "absent") return;
   // The backup that follows the notice updates the entry too, and reports a lock.
   const wasKnown = await registry.register({ group, name: plainGroupOf(group) ?? name, state }).catch(ignoringLock);
@@ -71,22 +71,22 @@ async function notify(registry: Registry, group: string, standing: BackupStandin
 }
 
 /** Whether the bucket has the object's last backup, or the notice that leads to its next one. */
-async function isCovered(registry: Registry, group: string, { noticeMs, round }: BackupStanding): Promise<boolean> {
+async function isCovered(registry: Registry, group: string, { noticeMs, round }: BackupStatus): Promise<boolean> {
   if (noticeMs !== null) return await registry.has(registry.noticeOf(group, noticeMs, round).key);
   const entry = await registry.entry(group);
   return entry !== undefined && (await registry.hasLastBackup(entry));
 }
 
-export async function readStanding(
+export async function readBackupStatus(
   target: Target,
   consistency: "linearizable" | "stale" = "linearizable",
-): Promise<BackupStanding> {
-  const result = await read(target, { method: standingMethod, args: [] }, consistency);
+): Promise<BackupStatus> {
+  const result = await read(target, { method: backupStatusMethod, args: [] }, consistency);
   if (result.kind !== "returned") {
     throw new ApiError("unavailable", "The object's leader runs an earlier release. Retry when the deploy is over.");
   }
-  const standing = result.value as BackupStanding;
-  return { ...standing, name: plainGroupOf(target.group) ?? standing.name };
+  const backupStatus = result.value as BackupStatus;
+  return { ...backupStatus, name: plainGroupOf(target.group) ?? backupStatus.name };
 }
 
 /** A `Replicated` object knows only the hash of a name such as "user:1". Each isolate checks that once, after a call. */
@@ -98,9 +98,9 @@ export function offerName(target: Target, name: string): void {
   if (!groups || groups.has(target.group)) return;
   groups.set(target.group, true);
   const offer = async (): Promise<void> => {
-    const standing = await readStanding(target);
-    if (standing.isWrapped) named.set(namespace, null);
-    else if (standing.name === null) await propose(target, encodeListedName(name));
+    const backupStatus = await readBackupStatus(target);
+    if (backupStatus.isWrapped) named.set(namespace, null);
+    else if (backupStatus.name === null) await propose(target, encodeListedName(name));
   };
   target.keepAlive?.(offer().catch(() => groups.delete(target.group)));
 }

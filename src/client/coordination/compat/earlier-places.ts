@@ -6,17 +6,17 @@ import { isTransient, RaftError } from "../../base/errors.ts";
 import type { KeptLease } from "../kept-lease.ts";
 import { pause } from "../../base/limit.ts";
 import type { GetOperationResult } from "../../base/types.ts";
-import { maxPollMs, type Standing, untilChanged, type Contender } from "../waiting.ts";
+import { maxPollMs, type QueuePosition, untilChanged, type Contender } from "../waiting.ts";
 import { transact } from "../../keys/writing.ts";
 
 const retryMs = 1000;
 
-export function takeInSteps(api: Api, wanted: Contender, kept: KeptLease): Promise<Standing> {
+export function takeInSteps(api: Api, wanted: Contender, kept: KeptLease): Promise<QueuePosition> {
   if (wanted.kind === "once") return claim(api, wanted, kept);
   return wanted.kind === "permits" ? takePermit(api, wanted, kept) : takeFirst(api, wanted.kind, wanted, kept);
 }
 
-async function claim(api: Api, { name }: Contender, { lease, signal }: KeptLease): Promise<Standing> {
+async function claim(api: Api, { name }: Contender, { lease, signal }: KeptLease): Promise<QueuePosition> {
   const key = `${prefixOf(name)}once`;
   const txn = { if: [{ key, exists: false }], success: [{ put: { key, value: "", lease } }] };
   const { succeeded, revision: token } = await transact(api, txn, { signal });
@@ -28,7 +28,7 @@ async function takeFirst(
   kind: QueueKind,
   { name, value = "", endMs }: Contender,
   { lease, signal }: KeptLease,
-): Promise<Standing> {
+): Promise<QueuePosition> {
   for (;;) {
     const waitMs = Math.floor(Math.max(0, Math.min(maxPollMs, endMs - Date.now())));
     const place = await hold(api, kind, name, { lease, value, waitMs, signal }).catch(async (error: unknown) => {
@@ -46,7 +46,7 @@ async function takePermit(
   api: Api,
   { name, slots = 1, endMs }: Contender,
   { lease, signal }: KeptLease,
-): Promise<Standing> {
+): Promise<QueuePosition> {
   const prefix = `${prefixOf(name)}permits/`;
   const key = prefix + lease;
   const success = [{ put: { key, value: "", lease } }, { get: { prefix, countOnly: true } }];

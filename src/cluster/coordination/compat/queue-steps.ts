@@ -6,7 +6,7 @@ import type { KeySpan } from "../../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, rangeOperation, single } from "../../../kv/operations.ts";
 import { pause } from "../../../support/time.ts";
 import type { StoreClient } from "../../store/store.ts";
-import { type QueueRank, type Rank, rankIn, type Standing, type Waiter } from "../waiter.ts";
+import { type QueueRank, type Rank, rankIn, type QueuePosition, type Waiter } from "../waiter.ts";
 
 /** The part of a `WaitQueue` that the steps use. */
 interface Queue {
@@ -36,7 +36,7 @@ export async function rankByRange({ store, span }: Queue, token: number): Promis
  * fails if they change faster than a round trip, or are too many to compare. The waiter is then refused after a random number
  * of attempts, and leaves with its lease. Because waiters don't leave in their order, a free slot soon reaches one that uses it.
  */
-export async function giveUpInSteps(queue: Queue, waiter: Waiter, slots: number): Promise<Standing> {
+export async function giveUpInSteps(queue: Queue, waiter: Waiter, slots: number): Promise<QueuePosition> {
   for (let isFirst = true; ; isFirst = false) {
     const [rank, holders] = await Promise.all([
       queue.rank(waiter.token),
