@@ -7,7 +7,7 @@ const laneBytes = 16 * 1024;
 /** The rest is for reports, which can't do with less. */
 const maxLoad = 0.25;
 /** The platform can end a request without running its `finally`. */
-const maxHeldMs = 60_000;
+const maxReservedMs = 60_000;
 
 interface LaneOptions {
   readonly maxLanes?: number;
@@ -34,7 +34,7 @@ export async function mapInLanes<Item, Result>(
       const at = next++;
       const result = work(items[at] as Item, at);
       if (next < items.length && width < maxLanes && budget.load("reports") < maxLoad) {
-        share.hold(width++ * (laneBytes + extraBytes), maxHeldMs);
+        share.hold(width++ * (laneBytes + extraBytes), maxReservedMs);
         begin();
       }
       results[at] = await result;

@@ -177,7 +177,7 @@ export class MemoryBudget {
     // Requests and objects of one isolate have different clocks.
     if (Math.abs(nowMs - this.sweptAtMs) < sweepMs) return;
     this.sweptAtMs = nowMs;
-    for (const held of [...this.all(), this.requests, this.watches]) held.lapseBy(nowMs);
+    for (const pool of [...this.all(), this.requests, this.watches]) pool.lapseBy(nowMs);
   }
 
   private all(): Share[] {

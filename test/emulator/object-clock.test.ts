@@ -15,7 +15,7 @@ class Machine {
       clearTimeout: () => (this.wake = null),
     },
     () => 0,
-    { lagged: () => {}, held: (chain) => (this.longestChain = Math.max(this.longestChain, chain)) },
+    { lagged: () => {}, delayed: (chain) => (this.longestChain = Math.max(this.longestChain, chain)) },
   );
 
   /** Lets time pass, and gives the earliest timer a turn in each millisecond. */

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { maxLagBytes } from "../../src/cluster/watch/watch-feed.ts";
 import { freeStreams, maxOwnStreams, streamBytes } from "../../src/cluster/watch/stream-slots.ts";
 import { methods } from "../../src/etcd/methods.ts";
-import { maxHeldBytes } from "../../src/etcd/services/watch-session.ts";
+import { maxBufferedBytes } from "../../src/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
 import { maxRoundMs } from "../../src/etcd/services/watch-progress.ts";
 import type { WatchMessage } from "../../src/kv/watch-model.ts";
@@ -135,7 +135,7 @@ describe("a watch", () => {
     await client.next(1);
     const { stream } = client.watches;
     const { item, ...put } = putEvent("a", 6);
-    const large = { ...put, item: { ...item, valueBytes: maxHeldBytes + 1, value: null } };
+    const large = { ...put, item: { ...item, valueBytes: maxBufferedBytes + 1, value: null } };
     stream.write({ type: "events", revision: 6, fragment: true, events: [large] });
     expect(await client.next(1)).toMatchObject([{ fragment: true, events: [{}] }]);
     stream.write({ type: "events", revision: 6, fragment: false, events: [putEvent("b", 6)] });

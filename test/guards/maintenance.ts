@@ -4,7 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const [file, backups] = ["world/backups/maintenance", "world/backups/object-backups"];
 const [held, code, notices] = [
-  "replicated/effects/held-work",
+  "replicated/effects/paused-work",
   "replicated/wrapped/waiting-code",
   "replicated/transfer/change-notices",
 ];

@@ -16,7 +16,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "unwatched crowd": [view, "this.crowd > maxWatchingCalls", "false", views, "crowd"],
   "overload pause": [view, "overloadPauseMs = 100", "overloadPauseMs = 0", "cluster/slow/cluster", "for a moment"],
   "call window": ["transport/call-window", "this.taken >= size", "0 < 0", "transport/call-window", ""],
-  "first calls": ["leader-search", "this.isHeldAt(leader)", "false", "world/routing/shared-calls", "100 calls"],
+  "first calls": ["leader-search", "this.isDelayedAt(leader)", "false", "world/routing/shared-calls", "100 calls"],
   "first calls in a bundle": [
     "leader-search",
     "admit(joinsBundle,",

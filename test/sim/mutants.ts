@@ -219,7 +219,7 @@ export const mutants: readonly Mutant[] = [
     withinSeeds: 20,
     install: () =>
       patchMethod(Applier.prototype, "applyDeferred", (self) => {
-        [self["held"], self["heldBytes"]] = [[], 0];
+        [self["unapplied"], self["unappliedBytes"]] = [[], 0];
       }),
   },
   {

@@ -36,10 +36,10 @@ export async function readText(request: Request, limit: BodyLimit, builtBytesOf 
   const plain =
     compression === undefined ? bytes : await gather(decompress([bytes], compression, memory), limit, memory);
   const text = decodeText(plain, request.headers.get("content-type") ?? "");
-  const heldBytes =
+  const bufferedBytes =
     bodyCopies * plain.length + builtBytesOf(text) + entryBytes * countMarks(text, ",", maxCountedEntries);
-  if (heldBytes > bodyCopies * smallBytes) await memory.reserve(heldBytes);
-  else if (heldBytes > freeBodyBytes) await memory.reserveShort(heldBytes);
+  if (bufferedBytes > bodyCopies * smallBytes) await memory.reserve(bufferedBytes);
+  else if (bufferedBytes > freeBodyBytes) await memory.reserveShort(bufferedBytes);
   else memory.releaseBody();
   return text;
 }

@@ -137,11 +137,11 @@ export class RequestMemory implements AnswerHolder {
 
   /** Counts the request and its body until work has ended that outlasts the start of the response, and even its client. */
   keepUntil(work: Promise<unknown>): void {
-    const held = [this.slot, this.body, this.shortBody];
+    const shares = [this.slot, this.body, this.shortBody];
     [this.body, this.shortBody] = [null, null];
     this.outlastsResponse = true;
     const release = (): void => {
-      for (const part of held) part?.release();
+      for (const part of shares) part?.release();
     };
     void work.then(release, release);
   }

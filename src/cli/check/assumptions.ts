@@ -44,11 +44,11 @@ export function assessRuntime({ probes }: NodeSurvey): Outcome {
     Object.entries(runtimeChanges).flatMap(([name, cost]) =>
       probes.some(({ runtime }) => runtime?.[name] === holds) ? [cost] : [],
     );
-  const [changed, held] = [found(false), found(true)];
+  const [changed, confirmed] = [found(false), found(true)];
   if (changed.length > 0) return warned(`${changed.join(" ")} That costs speed, but no write.`, platformChanged);
-  if (held.length === 0) return notProbed;
+  if (confirmed.length === 0) return notProbed;
   return passed(
-    `${held.length} of ${Object.keys(runtimeChanges).length} undocumented behaviours could be probed, and hold.`,
+    `${confirmed.length} of ${Object.keys(runtimeChanges).length} undocumented behaviours could be probed, and hold.`,
   );
 }
 

@@ -27,13 +27,13 @@ const charactersByBits = new Map([
 /** Takes the bytes that a client sends on one connection. */
 export class AuthorityFilter {
   /** The beginning of a frame whose head, or whose headers, are incomplete. */
-  private held: Buffer = Buffer.alloc(0);
+  private buffered: Buffer = Buffer.alloc(0);
   /** How many of the next bytes pass unread. */
   private passing = prefaceBytes;
 
   /** Returns the bytes for the server. */
   take(chunk: Buffer): Buffer {
-    let rest = this.held.length === 0 ? chunk : Buffer.concat([this.held, chunk]);
+    let rest = this.buffered.length === 0 ? chunk : Buffer.concat([this.buffered, chunk]);
     const parts: Buffer[] = [];
     for (;;) {
       const passed = rest.subarray(0, this.passing);
@@ -50,7 +50,7 @@ export class AuthorityFilter {
         rest = rest.subarray(end);
       }
     }
-    this.held = rest;
+    this.buffered = rest;
     return Buffer.concat(parts);
   }
 }

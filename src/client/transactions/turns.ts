@@ -34,7 +34,7 @@ export class Turns {
   readonly #api: Api;
   readonly #call: Call;
   readonly #callers: () => number;
-  #held: { readonly name: KeyId; readonly value: string; readonly revision: number }[] = [];
+  #keys: { readonly name: KeyId; readonly value: string; readonly revision: number }[] = [];
   #waits = 0;
   #startMs = Date.now();
   /** How long the last run took, with its commit. */
@@ -66,7 +66,7 @@ export class Turns {
   /** Compares that hold unless another caller has a turn at one of these keys. */
   guards(ids: readonly KeyId[]): Compare[] {
     return (this.areAllowed ? namesOf(ids) : []).map((name) => {
-      const own = this.#held.find((held) => held.name === name)?.revision ?? 0;
+      const own = this.#keys.find((key) => key.name === name)?.revision ?? 0;
       return { key: turnKey(name), target: "modRevision", op: "<", to: own + 1 };
     });
   }
@@ -74,7 +74,7 @@ export class Turns {
   /** Returns a write that takes the turn within a commit, and a compare by which later lines see that it has happened. */
   takeInCommit(id: KeyId): { readonly take: Operation; readonly isTaken: Compare } {
     const [name, value] = [nameOf(id), this.#api.nextKey()];
-    this.#held.push({ name, value, revision: 0 });
+    this.#keys.push({ name, value, revision: 0 });
     return { take: this.#put(name, value), isTaken: { key: turnKey(name), target: "value", to: value } };
   }
 
@@ -89,7 +89,7 @@ export class Turns {
   }
 
   #ending(): Txn[] {
-    const success = this.#held.splice(0).map(({ name, value }): Operation => {
+    const success = this.#keys.splice(0).map(({ name, value }): Operation => {
       const key = turnKey(name);
       return { txn: { if: [{ key, target: "value", to: value }], success: [{ delete: { key } }] } };
     });
@@ -111,7 +111,7 @@ export class Turns {
           this.#call,
         );
         if (!succeeded) continue;
-        this.#held = names.map((name) => ({ name, value, revision }));
+        this.#keys = names.map((name) => ({ name, value, revision }));
         return { revision, entries: entriesIn(results, wanted) };
       }
     } catch (error) {

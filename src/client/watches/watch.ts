@@ -16,7 +16,7 @@ type Created = { readonly type: "created"; readonly revision: number };
 type Feed = AsyncGenerator<Created | WatchMessage<ClientEntry>, void>;
 
 /** Changes of one revision that are passed on together. */
-const maxHeldChanges = 1000;
+const maxBufferedChanges = 1000;
 
 const spanOptions = ["key", "prefix", "start", "end", "all"];
 const startOptions = ["initial", "from", "after"];
@@ -182,19 +182,22 @@ export async function* messagesOf<Message>(watch: {
 }
 
 async function* eventFeed(stream: AsyncIterable<readonly ServerEvent[]>): Feed {
-  const held: Change<ClientEntry>[] = [];
+  const buffered: Change<ClientEntry>[] = [];
   for await (const events of stream) {
     for (const event of events) {
       if (event.event === "put" || event.event === "delete") {
-        held.push(changeOf(event.data as JsonObject, event.id ?? ""));
+        buffered.push(changeOf(event.data as JsonObject, event.id ?? ""));
         continue;
       }
-      if (held.length > 0) yield { type: "changes", changes: held.splice(0) };
+      if (buffered.length > 0) yield { type: "changes", changes: buffered.splice(0) };
       yield messageOf(event);
     }
     // Whole revisions, unless there are too many changes.
-    const whole = held.length > maxHeldChanges ? held.length : held.findLastIndex(({ id }) => !id.includes(".")) + 1;
-    if (whole > 0) yield { type: "changes", changes: held.splice(0, whole) };
+    const whole =
+      buffered.length > maxBufferedChanges
+        ? buffered.length
+        : buffered.findLastIndex(({ id }) => !id.includes(".")) + 1;
+    if (whole > 0) yield { type: "changes", changes: buffered.splice(0, whole) };
   }
 }
 

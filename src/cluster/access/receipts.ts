@@ -57,20 +57,20 @@ export class ReceiptMatcher {
   private readonly asked: ReceiptLocation;
   private readonly prefixes: Prefixes;
   /** Its prefixes, and the former ones that they include. */
-  private readonly held: Prefixes;
+  private readonly granted: Prefixes;
   private readonly subsets = new Map<ReceiptLocation, ReadonlyMap<KeyText | null, Prefixes>>();
   private readonly names = new Set<string>();
 
   constructor(access: Access | undefined, asked: ReceiptLocation) {
     [this.access, this.asked, this.prefixes] = [access, asked, prefixesOf(access)];
     const all = [...(access?.prefixes ?? []), ...(access?.formerPrefixes ?? [])].map(latin1FromBytes);
-    this.held = [...new Set(all)].filter((prefix) => includesAll(this.prefixes, [prefix]));
+    this.granted = [...new Set(all)].filter((prefix) => includesAll(this.prefixes, [prefix]));
   }
 
   /** Where the caller, or a token with some of its prefixes, would have stored the receipt. The asked location is the first. */
   locations(): ReceiptLocation[] {
     const { idempotencyKey, sharedKey } = this.asked;
-    const outside = this.held.filter((prefix) => !idempotencyKey.startsWith(prefix));
+    const outside = this.granted.filter((prefix) => !idempotencyKey.startsWith(prefix));
     const others = [locationOf(idempotencyKey), ...outside.map((prefix) => locationOf(idempotencyKey, prefix))]
       .filter((location) => location.sharedKey !== sharedKey && includesAll(this.prefixes, [location.name]))
       .filter((location) => authorFolderOf(location).length <= maxKeyBytes);
@@ -155,7 +155,7 @@ export class ReceiptMatcher {
     const key = latin1FromBytes(item.key);
     const listed = listedPrefixes(location, item.contentType);
     if (listed !== undefined && (await authorKeyOf(location, listed)) === key) return listed;
-    const subsets = this.subsets.get(location) ?? (await byAuthorKey(location, subsetsOf(this.held)));
+    const subsets = this.subsets.get(location) ?? (await byAuthorKey(location, subsetsOf(this.granted)));
     this.subsets.set(location, subsets);
     return (
       subsets.get(key) ?? (await byAuthorKey(location, await this.tokensNamed(item.update?.author ?? ""))).get(key)

@@ -59,7 +59,7 @@ export class NodeDiagnosis {
       commits.push(await this.require({ step: "commit" }));
     }
     const large = await this.require({ step: "echo", padding: randomText(largeCallBytes) });
-    const held = await Promise.all(Array.from({ length: concurrentCalls }, () => this.require({ step: "hold" })));
+    const hanging = await Promise.all(Array.from({ length: concurrentCalls }, () => this.require({ step: "hold" })));
     const { hasTimerFired = false, blockEndsLater = null } = await this.require({ step: "timers" });
     const relayed = await Promise.all([this.ask({ step: "relay" }), this.ask({ step: "relay" })]);
     const objectCalls = Math.max(...relayed.map((answer) => answer?.openCalls ?? NaN));
@@ -69,7 +69,7 @@ export class NodeDiagnosis {
       largeCallMs: medianMs([large]),
       clockOffsetMs: median(echoes.map(offsetMsOf)),
       clockMarginMs,
-      callsAtOnce: Math.max(...held.map(({ openCalls = 0 }) => openCalls)),
+      callsAtOnce: Math.max(...hanging.map(({ openCalls = 0 }) => openCalls)),
       objectCallsAtOnce: Number.isNaN(objectCalls) ? null : objectCalls,
       hasTimerFired,
       blockEndsLater,

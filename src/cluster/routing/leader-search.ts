@@ -143,7 +143,7 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   private admit(leader: MemberSpecification): RouteStep {
-    if (this.isHeldAt(leader)) return "response";
+    if (this.isDelayedAt(leader)) return "response";
     const { path } = this.loop.call;
     // A crowd of these calls reaches the leader in a few bundles.
     const sharesRequests = path === internalPath.propose || path === internalPath.query;
@@ -151,7 +151,7 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   /** See `FirstCalls`. A call with little time left does not wait, because it needs that time for itself. */
-  private isHeldAt({ id }: MemberSpecification): boolean {
+  private isDelayedAt({ id }: MemberSpecification): boolean {
     const { target, view, call, remainingMs, attemptMs } = this.loop;
     if (!mayBeBlocked(target) || !view.isUnheard(id) || remainingMs < 3 * maxSilenceMs) return false;
     const joinsBundle = isBundled({ ...target, ...call, consistency: "linearizable", timeoutMs: attemptMs });

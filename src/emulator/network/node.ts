@@ -52,7 +52,7 @@ class ObjectContext implements Context {
   readonly slots = new CallSlots();
   private readonly clock = new ObjectClock(realTime, random, {
     lagged: (lagMs) => world.recordMax("max_clock_lag_ms", lagMs),
-    held: (chain) => world.recordMax("max_timer_chain", chain),
+    delayed: (chain) => world.recordMax("max_timer_chain", chain),
   });
   /** The oldest first. The newest one stays after its response, until another one comes (workerd, `IncomingRequest`). */
   private readonly requests: { readonly depth: number; isAnswered: boolean }[] = [];

@@ -13,7 +13,7 @@ interface Timer {
 export interface ClockObserver {
   lagged(lagMs: number): void;
   /** Called for a timer that holds the clock, with the length of its chain. */
-  held(chain: number): void;
+  delayed(chain: number): void;
 }
 
 /** JavaScript cannot see the end of a turn. It is taken to be over after this many microtasks in a row. */
@@ -54,7 +54,7 @@ export class ObjectClock {
   setTimer(work: () => void, afterMs: number): () => void {
     const dueMs = this.nowMs() + Math.max(0, Math.floor(afterMs));
     const chain = this.running !== null && dueMs <= this.real.nowMs() ? this.running.chain + 1 : 0;
-    if (chain > 0) this.observer.held(chain);
+    if (chain > 0) this.observer.delayed(chain);
     const timer = { dueMs, work, chain };
     const position = this.timers.findLastIndex((other) => other.dueMs <= dueMs) + 1;
     this.timers.splice(position, 0, timer);

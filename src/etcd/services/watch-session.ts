@@ -42,7 +42,7 @@ const invalidId = -1n;
 const permissionDenied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const firstKey = new Uint8Array(1);
 /** The most memory of an incomplete revision that waits for its last event. */
-export const maxHeldBytes = 16 * 1024 * 1024;
+export const maxBufferedBytes = 16 * 1024 * 1024;
 
 /** A valid `create_request`. */
 interface Creation {
@@ -63,8 +63,8 @@ interface Watcher extends Omit<Creation, "chosenId" | "options"> {
   /** All events up to this revision have been sent. */
   revision: number;
   /** The first events of a revision whose last ones are still to come. */
-  held: SeenEvent[];
-  readonly heldShare: Share;
+  buffered: SeenEvent[];
+  readonly bufferShare: Share;
 }
 
 /**
@@ -209,8 +209,18 @@ export class WatchSession {
     if (this.closed) return;
     const { start, bytes, takesFragments, takesProgress } = creation;
     const revision = start === 0 ? watch.revision : Math.min(start - 1, watch.revision);
-    const heldShare = isolate.memory().share("backlogs");
-    const watcher: Watcher = { start, bytes, takesFragments, takesProgress, id, watch, revision, held: [], heldShare };
+    const bufferShare = isolate.memory().share("backlogs");
+    const watcher: Watcher = {
+      start,
+      bytes,
+      takesFragments,
+      takesProgress,
+      id,
+      watch,
+      revision,
+      buffered: [],
+      bufferShare,
+    };
     this.unannounced.delete(watch);
     this.watchers.set(id, watcher);
     this.count(bytes);
@@ -336,7 +346,7 @@ export class WatchSession {
     try {
       while (this.has(watcher)) await this.passNext(watcher).finally(() => this.turns.end(watcher));
     } finally {
-      watcher.heldShare.release();
+      watcher.bufferShare.release();
     }
   }
 
@@ -391,26 +401,26 @@ export class WatchSession {
   private async sendEvents(watcher: Watcher, revision: number, fresh: readonly SeenEvent[]): Promise<void> {
     const whole = fresh.findLastIndex(({ id }) => !id.includes(".")) + 1;
     const rest = fresh.slice(whole);
-    const { heldShare } = watcher;
+    const { bufferShare } = watcher;
     if (whole > 0) {
-      const events = [...watcher.held, ...fresh.slice(0, whole)];
-      watcher.held = [];
+      const events = [...watcher.buffered, ...fresh.slice(0, whole)];
+      watcher.buffered = [];
       // It also ends the fragments, so that other watches get their turn between two large revisions.
       await this.sendResponse(watcher, revision, { events: events.map(eventOf) });
-      heldShare.release();
+      bufferShare.release();
       this.advance(watcher, events.at(-1)?.item.modRevision ?? 0);
     }
     if (rest.length === 0) return;
-    for (const event of rest) watcher.held.push(event);
-    const bytes = heldShare.bytes + memoryOfEvents(rest);
-    const isTooLarge = bytes > maxHeldBytes || !heldShare.fits(bytes);
-    if (heldShare.bytes === 0) heldShare.keep();
-    heldShare.hold(bytes);
+    for (const event of rest) watcher.buffered.push(event);
+    const bytes = bufferShare.bytes + memoryOfEvents(rest);
+    const isTooLarge = bytes > maxBufferedBytes || !bufferShare.fits(bytes);
+    if (bufferShare.bytes === 0) bufferShare.keep();
+    bufferShare.hold(bytes);
     if (!watcher.takesFragments && !isTooLarge && !this.output.isOpenFor(watcher)) return;
-    const events = watcher.held.map(eventOf);
-    watcher.held = [];
+    const events = watcher.buffered.map(eventOf);
+    watcher.buffered = [];
     await this.sendResponse(watcher, revision, { fragment: true, events });
-    heldShare.release();
+    bufferShare.release();
   }
 
   private advance(watcher: Watcher, revision: number): void {

@@ -48,9 +48,9 @@ export class Network<Node extends Host> {
 
   /** Removes messages from the network. The caller may put them back. */
   hold(which: (message: Message) => boolean): Message[] {
-    const held = this.network.filter(which);
+    const delayed = this.network.filter(which);
     this.network = this.network.filter((message) => !which(message));
-    return held;
+    return delayed;
   }
 
   put(...messages: readonly Message[]): void {

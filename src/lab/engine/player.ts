@@ -29,8 +29,8 @@ export interface Beginning {
 
 export class Player extends Host {
   /** Messages of turns that the scenario has not processed yet. */
-  held: Message[] = [];
-  override send = (message: Message): void => void this.held.push(message);
+  delayed: Message[] = [];
+  override send = (message: Message): void => void this.delayed.push(message);
   private readonly timeout: { ticks: number };
 
   constructor(
@@ -51,7 +51,7 @@ export class Player extends Host {
 
   override crash(): void {
     super.crash();
-    this.held = [];
+    this.delayed = [];
   }
 
   setElectionTimeout(ticks: number): void {

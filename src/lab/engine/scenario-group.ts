@@ -315,8 +315,8 @@ export class ScenarioGroup {
   }
 
   /** Sends the held messages of a node. Returns false if there were none. */
-  private flush({ held }: Player): boolean {
-    const messages = held.splice(0);
+  private flush({ delayed }: Player): boolean {
+    const messages = delayed.splice(0);
     for (const message of messages) this.send(message);
     return messages.length > 0;
   }

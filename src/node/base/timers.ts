@@ -118,7 +118,7 @@ export interface Timers {
  */
 export class ObjectTimers implements Timers {
   /** The timers that have to wait. Null: timers start at once. */
-  private held: Set<() => void> | null = null;
+  private delayed: Set<() => void> | null = null;
   /** When each started timer is due. */
   private readonly dueMs = new Map<() => void, number>();
   private isReleasing = false;
@@ -138,16 +138,16 @@ export class ObjectTimers implements Timers {
     const begin = (): void => {
       this.dueMs.set(end, Date.now() + Math.floor(afterMs));
       timer = setTimeout(() => {
-        this.held ??= new Set();
+        this.delayed ??= new Set();
         end();
         work();
       }, afterMs);
     };
-    if (this.held === null) begin();
-    else this.held.add(begin);
+    if (this.delayed === null) begin();
+    else this.delayed.add(begin);
     this.releaseIfDone();
     return () => {
-      this.held?.delete(begin);
+      this.delayed?.delete(begin);
       if (timer === undefined) return;
       clearTimeout(timer);
       end();
@@ -156,7 +156,7 @@ export class ObjectTimers implements Timers {
 
   /** Called when a request arrives. That is another event, so the next timer need not wait for one. */
   requestArrived(): void {
-    if (this.held?.size === 0 && !this.isReleasing && !this.isAnyDue()) this.held = null;
+    if (this.delayed?.size === 0 && !this.isReleasing && !this.isAnyDue()) this.delayed = null;
   }
 
   private isAnyDue(): boolean {
@@ -170,15 +170,15 @@ export class ObjectTimers implements Timers {
   }
 
   private releaseIfDone(): void {
-    if (this.held === null || this.held.size === 0 || this.isReleasing || this.isAnyDue()) return;
+    if (this.delayed === null || this.delayed.size === 0 || this.isReleasing || this.isAnyDue()) return;
     this.isReleasing = true;
     void this.nextEvent().then(() => {
       this.isReleasing = false;
       // The clock may have stopped at a timer since. The end of that one tries again.
       if (this.isAnyDue()) return;
-      const held = this.held ?? [];
-      this.held = null;
-      for (const begin of held) begin();
+      const delayed = this.delayed ?? [];
+      this.delayed = null;
+      for (const begin of delayed) begin();
     });
   }
 }

@@ -52,13 +52,13 @@ export interface ApplierDriver {
 }
 
 /** A committed command that waits to be applied with others, because each transaction takes time on the disk. */
-interface HeldCommand {
+interface UnappliedCommand {
   readonly entry: Entry;
   /** What its caller was told. Null for a command without a caller here. */
   readonly result: Uint8Array | null;
 }
 
-const maxHeld = { commands: 64, bytes: 256 * 1024 } as const;
+const maxUnapplied = { commands: 64, bytes: 256 * 1024 } as const;
 /** How long the commands of a quiet group are held. */
 const shortHoldMs = 50;
 /** By how much a timer may seem early, because the clock shows whole milliseconds. */
@@ -101,7 +101,7 @@ type Inspect = (machine: StateMachine | null) => void;
  *   `current`, which applies the held commands unless the node is paused. `machine` is only for hints.
  * - The result of a held command must equal the prediction that its caller got. A difference fails an assertion, which
  *   ends the instance.
- * - No command is held if a subscriber may want it, if it changes the definitions of tables, or beyond `maxHeld`.
+ * - No command is held if a subscriber may want it, if it changes the definitions of tables, or beyond `maxUnapplied`.
  */
 export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
@@ -125,12 +125,12 @@ export class Applier {
   private hasUnpublished = false;
   private readonly host: ApplierHost;
   private readonly driver: ApplierDriver;
-  private held: HeldCommand[] = [];
-  private heldBytes = 0;
-  private heldSinceMs = 0;
+  private unapplied: UnappliedCommand[] = [];
+  private unappliedBytes = 0;
+  private unappliedSinceMs = 0;
   private holdMs = shortHoldMs;
   /** When the latest command began to wait. */
-  private lastHeldMs = Number.NEGATIVE_INFINITY;
+  private lastUnappliedMs = Number.NEGATIVE_INFINITY;
   /** How much more work this turn may apply, so that a node with a long backlog does other things too. */
   private workLeft: number;
   /** True until this instance meets its first committed command. */
@@ -177,12 +177,12 @@ export class Applier {
 
   /** Whether committed commands wait to be applied. */
   get isBehind(): boolean {
-    return this.held.length > 0;
+    return this.unapplied.length > 0;
   }
 
   /** The committed entries that wait to be applied. */
   get waiting(): readonly Entry[] {
-    return this.held.map(({ entry }) => entry);
+    return this.unapplied.map(({ entry }) => entry);
   }
 
   /** Returns how many of these entries the turn can still apply, from the first one on. */
@@ -239,7 +239,7 @@ export class Applier {
   get mustApply(): boolean {
     const { log } = this.driver.raft;
     if (log.appliedIndex === log.commitIndex) return false;
-    const committed = log.read(log.appliedIndex + 1, log.commitIndex, maxHeld.bytes);
+    const committed = log.read(log.appliedIndex + 1, log.commitIndex, maxUnapplied.bytes);
     return committed.at(-1)?.index !== log.commitIndex || this.earlyResults(committed) === null;
   }
 
@@ -284,7 +284,7 @@ export class Applier {
   private readonly applyOverdue = (nowMs: number): void => {
     if (!this.isBehind) return;
     if (this.isOverdue(nowMs)) this.driver.turn(nowMs, () => this.applyDeferred(nowMs));
-    else this.driver.scheduler.after(this.heldSinceMs + this.holdMs - nowMs, this.applyOverdue);
+    else this.driver.scheduler.after(this.unappliedSinceMs + this.holdMs - nowMs, this.applyOverdue);
   };
 
   /**
@@ -295,18 +295,18 @@ export class Applier {
    * @param quiescent is stored in one row with the applied index
    */
   applyDeferred(nowMs: number, isFollowed = false, quiescent?: QuiescentState): void {
-    const { held } = this;
-    const last = held.at(-1);
+    const { unapplied } = this;
+    const last = unapplied.at(-1);
     if (last === undefined || this.isPaused) return;
-    [this.held, this.heldBytes] = [[], 0];
+    [this.unapplied, this.unappliedBytes] = [[], 0];
     const { storage } = this.host;
     const results = storage.transaction(() => {
-      const applied = this.apply(held.map(({ entry }) => entry));
+      const applied = this.apply(unapplied.map(({ entry }) => entry));
       if (quiescent === undefined) storage.saveAppliedIndex(last.entry.index);
       else storage.saveQuiescent(quiescent, last.entry.index);
       return applied;
     });
-    for (const { entry, result } of held) {
+    for (const { entry, result } of unapplied) {
       const applied = results.get(entry.index);
       assert(
         result === null || (applied instanceof Uint8Array && equalBytes(applied, result)),
@@ -405,32 +405,32 @@ export class Applier {
     // The next heartbeat applies it. After a single write that one also begins the rest, which saves a row.
     const awaitsHeartbeat = result === null && entry.index === this.wakingIndex;
     const sinceMs = awaitsHeartbeat ? nowMs + this.driver.raft.timing.heartbeatMs / 2 : nowMs;
-    this.heldSinceMs = this.isBehind ? Math.min(this.heldSinceMs, sinceMs) : sinceMs;
+    this.unappliedSinceMs = this.isBehind ? Math.min(this.unappliedSinceMs, sinceMs) : sinceMs;
     // A read that meets held commands waits for the disk. So only commands that come often enough to share rows wait long.
     const { maxHoldMs = shortHoldMs } = this.instance;
-    this.holdMs = nowMs - this.lastHeldMs < maxHoldMs / 2 ? maxHoldMs : Math.min(maxHoldMs, shortHoldMs);
-    this.lastHeldMs = nowMs;
-    this.held.push({ entry, result });
-    this.heldBytes += entry.data.length;
+    this.holdMs = nowMs - this.lastUnappliedMs < maxHoldMs / 2 ? maxHoldMs : Math.min(maxHoldMs, shortHoldMs);
+    this.lastUnappliedMs = nowMs;
+    this.unapplied.push({ entry, result });
+    this.unappliedBytes += entry.data.length;
     this.predicted = null;
     if (!awaitsHeartbeat) this.driver.scheduler.after(this.holdMs, this.applyOverdue);
   }
 
   /** Subscribers are notified at once, so a node holds no command that one of them may want. */
   private canHold(entries: readonly Entry[]): boolean {
-    const bytes = entries.reduce((sum, { data }) => sum + data.length, this.heldBytes);
-    const maxBytes = Math.min(maxHeld.bytes, this.driver.raft.options.maxApplyBytes);
-    const fits = this.held.length + entries.length <= maxHeld.commands && bytes < maxBytes;
+    const bytes = entries.reduce((sum, { data }) => sum + data.length, this.unappliedBytes);
+    const maxBytes = Math.min(maxUnapplied.bytes, this.driver.raft.options.maxApplyBytes);
+    const fits = this.unapplied.length + entries.length <= maxUnapplied.commands && bytes < maxBytes;
     return fits && !entries.some(({ data }) => this.driver.subscriptions.mayWant(data));
   }
 
   /** After half of their time, a turn that writes applies the held commands, which costs the disk nothing more. */
   private isDue(nowMs: number): boolean {
-    return this.isBehind && nowMs - this.heldSinceMs >= this.holdMs / 2;
+    return this.isBehind && nowMs - this.unappliedSinceMs >= this.holdMs / 2;
   }
 
   private isOverdue(nowMs: number): boolean {
-    return nowMs - this.heldSinceMs >= this.holdMs - clockErrorMs;
+    return nowMs - this.unappliedSinceMs >= this.holdMs - clockErrorMs;
   }
 
   private workOf(command: Uint8Array): number {

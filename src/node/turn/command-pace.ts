@@ -21,7 +21,7 @@ export class CommandPace {
   private work = 0;
   /** Whether a command has to wait until others are applied, and so all later ones with work. */
   private isFull = false;
-  private isHeld = false;
+  private isBlocked = false;
   /** The bytes of the long commands that were taken since `begin`. */
   private bytes = 0;
   /** Whether a long command has to wait, and so all later ones. */
@@ -30,14 +30,14 @@ export class CommandPace {
   /**
    * Called before commands are proposed. In another term, the earlier ones may be lost.
    *
-   * @param isHeld whether all commands with work have to wait
+   * @param isBlocked whether all commands with work have to wait
    * @param holdsLong whether all long ones have to
    */
-  begin(term: number, appliedIndex: number, isHeld: boolean, holdsLong: boolean): void {
+  begin(term: number, appliedIndex: number, isBlocked: boolean, holdsLong: boolean): void {
     this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];
     this.term = term;
     this.work = this.open.reduce((sum, { work }) => sum + work, 0);
-    this.isHeld = isHeld;
+    this.isBlocked = isBlocked;
     this.isFull = false;
     this.bytes = 0;
     this.isLong = holdsLong;
@@ -62,7 +62,7 @@ export class CommandPace {
 
   private takeWork(work: number): boolean {
     if (work === 0) return true;
-    this.isFull ||= this.isHeld || (this.work > 0 && this.work + work > maxWork);
+    this.isFull ||= this.isBlocked || (this.work > 0 && this.work + work > maxWork);
     if (!this.isFull) this.work += work;
     return !this.isFull;
   }

@@ -13,7 +13,7 @@ export function needsElection(machine: StateMachine): boolean {
 }
 
 /** How often held commands are looked at again. */
-export const heldPollMs = 100;
+export const blockedPollMs = 100;
 /** How long after its deadline a command that has already run is still proposed. */
 const maxGraceMs = 1000;
 
@@ -46,7 +46,7 @@ export class Preparation {
   /** Whether the machine is preparing commands between two turns. */
   isPostponed = false;
   /** Whether the last batch was held. */
-  wasHeld = false;
+  wasBlocked = false;
   private postponedAtMs = 0;
   /** What the batch that resumes has behind it. A further batch of the same turn has to ask the budget again. */
   private stage: "paused" | "begun" | null = null;
@@ -54,7 +54,7 @@ export class Preparation {
   private most = 0;
   private readonly onReady: () => void;
   /** Whether commands wait until this leader's state is compared with those of its peers. */
-  readonly isHeld: (nowMs: number) => boolean;
+  readonly isBlocked: (nowMs: number) => boolean;
   private readonly raft: Raft;
   private readonly applier: Applier;
   private readonly freeSpace: () => FreeSpace | undefined;
@@ -66,12 +66,12 @@ export class Preparation {
     applier: Applier,
     scheduler: Scheduler,
     onReady: () => void,
-    isHeld = (_nowMs: number): boolean => false,
+    isBlocked = (_nowMs: number): boolean => false,
     freeSpace = (): FreeSpace | undefined => undefined,
   ) {
     this.budget = new Budget(scheduler, raft.options.heartbeatMs);
     this.freeSpace = freeSpace;
-    this.isHeld = isHeld;
+    this.isBlocked = isBlocked;
     this.onReady = onReady;
     this.raft = raft;
     this.applier = applier;
@@ -91,9 +91,9 @@ export class Preparation {
   /** Whether commands have to wait. A due timer goes first, or it would wait for as long as there are calls. */
   mustWait(nowMs: number): boolean {
     if (!this.isNeeded) return false;
-    this.wasHeld = !this.isPostponed && !this.isBehind && this.isHeld(nowMs);
+    this.wasBlocked = !this.isPostponed && !this.isBehind && this.isBlocked(nowMs);
     const followsTimer = this.resumes !== "commands" && this.raft.timerIsDue(nowMs);
-    return this.isPostponed || this.isBehind || followsTimer || this.wasHeld;
+    return this.isPostponed || this.isBehind || followsTimer || this.wasBlocked;
   }
 
   /**

@@ -22,7 +22,7 @@ import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { Applier, ApplierDriver, MachineHints } from "./applier.ts";
 import { CommandPace } from "./command-pace.ts";
 import { UncommittedAttempts } from "./uncommitted-attempts.ts";
-import { answerIn, heldPollMs, type Preparation } from "./preparation.ts";
+import { answerIn, blockedPollMs, type Preparation } from "./preparation.ts";
 import type { VoterLag } from "./voter-lag.ts";
 import type { Settle } from "./waiters.ts";
 import type { ReadRequests } from "./reads.ts";
@@ -139,7 +139,7 @@ export class Proposals {
   private callers = 0;
   private lastCallers = 0;
   /** Whether a command had to wait for space or for a backlog when commands were last proposed. */
-  private isHeldUp = false;
+  private isDelayed = false;
   /** The index of the last command that was proposed here. */
   private batchEnd = 0;
 
@@ -265,11 +265,11 @@ export class Proposals {
     const awaitsVoter = this.awaitsVoter(nowMs);
     this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch, awaitsVoter);
     if (this.leads) this.capacity.begin();
-    this.isHeldUp = false;
+    this.isDelayed = false;
     // Any command can become a long entry when it is prepared.
     const mustWait = preparation.mustWait(nowMs) || (awaitsVoter && preparation.isNeeded);
     // Only the responses of peers can end that wait.
-    if (preparation.wasHeld && this.queue.length > 0) raft.leadership?.wake(nowMs);
+    if (preparation.wasBlocked && this.queue.length > 0) raft.leadership?.wake(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
       !this.uncommitted.precede(queued.sequence) &&
@@ -286,7 +286,7 @@ export class Proposals {
     const waitedMs = nowMs - (this.queue[0]?.proposedAtMs ?? nowMs);
     if (waitedMs < (this.congestion?.waitedMs ?? longWaitMs)) return;
     const ahead = this.pace.isBusy ? "heavy_commands" : "earlier_commands";
-    const behind = awaitsVoter ? "slow_voter" : this.isHeldUp ? "cleanup" : ahead;
+    const behind = awaitsVoter ? "slow_voter" : this.isDelayed ? "cleanup" : ahead;
     this.congestion = { commands: this.queue.length, waitedMs, behind };
   }
 
@@ -297,12 +297,12 @@ export class Proposals {
    */
   private take(mayTake: (queued: QueuedProposal) => boolean): readonly QueuedProposal[] {
     const taken: QueuedProposal[] = [];
-    const held = new Set<CommandSequence | string>();
+    const blocked = new Set<CommandSequence | string>();
     const left = this.queue.filter((queued) => {
       const lane = laneOf(queued);
-      if (held.has(lane) || !mayTake(queued)) held.add(lane);
+      if (blocked.has(lane) || !mayTake(queued)) blocked.add(lane);
       else taken.push(queued);
-      return held.has(lane);
+      return blocked.has(lane);
     });
     this.replaceQueue(left);
     if (taken.length > 0) [this.lastCallers, this.callers] = [this.callers, 0];
@@ -385,14 +385,14 @@ export class Proposals {
   private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {
     const { machine, raft } = this.driver;
     const mustWait = machine.mustWait?.(command, raft.clusterTime.read(nowMs)) ?? false;
-    this.isHeldUp ||= mustWait;
+    this.isDelayed ||= mustWait;
     return mustWait;
   }
 
   /** Returns false if it is not known yet whether the command fits. */
   private checkCapacity(queued: QueuedProposal, nowMs: number): boolean {
     const verdict = this.capacity.check(queued.command, mayWait(queued, maxSpaceWaitMs, nowMs));
-    if (verdict === "later") this.isHeldUp = true;
+    if (verdict === "later") this.isDelayed = true;
     else queued.addedBytes = verdict;
     return verdict !== "later";
   }
@@ -404,7 +404,7 @@ export class Proposals {
     // After a loss of the majority, or during a transfer, another leader may take it at once.
     if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
     // The refusal must reach the caller in time.
-    if (this.driver.preparation.wasHeld && expiresAtMs <= nowMs + 3 * heldPollMs) return notCompared;
+    if (this.driver.preparation.wasBlocked && expiresAtMs <= nowMs + 3 * blockedPollMs) return notCompared;
     return expiresAtMs <= this.driver.preparation.expiryMs(nowMs) ? notProposed : null;
   }
 
@@ -432,7 +432,7 @@ export class Proposals {
   /** How long the queued commands wait at most. Each turn asks again, so a commit shortens the wait. */
   private get waitMs(): number {
     const { preparation, applier } = this.driver;
-    if (preparation.wasHeld) return heldPollMs;
+    if (preparation.wasBlocked) return blockedPollMs;
     if (this.batchUnderWay) return this.awaitsCommit ? maxRoundWaitMs : pauseMs;
     return applier.isBehind && !preparation.isNeeded ? responsesMs : 0;
   }
@@ -441,7 +441,7 @@ export class Proposals {
   private get awaitsCommit(): boolean {
     const { raft, preparation } = this.driver;
     if (raft.log.commitIndex >= this.batchEnd || preparation.isNeeded) return false;
-    if (this.pace.isBusy || this.isHeldUp) return false;
+    if (this.pace.isBusy || this.isDelayed) return false;
     const isFull = this.queue.length >= fullBatch.commands || this.queuedBytes >= fullBatch.bytes;
     return !isFull && this.queue.every(({ sequence }) => sequence.isSingle === true);
   }
@@ -449,7 +449,7 @@ export class Proposals {
   /** After commands with much work, others get a few milliseconds before the next ones. */
   private get batchUnderWay(): boolean {
     const { commitIndex, lastIndex } = this.driver.raft.log;
-    return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
+    return this.leads && (this.pace.isBusy || this.isDelayed || commitIndex < lastIndex);
   }
 }
 
@@ -481,11 +481,11 @@ function refuseQueued(sequence: CommandSequence, refusal: Refused): Refused {
 /** Puts commands without much work before the others, but none before an earlier command of its lane. */
 function lightFirst(taken: readonly QueuedProposal[]): readonly QueuedProposal[] {
   const heavy: QueuedProposal[] = [];
-  const held = new Set<CommandSequence | string>();
+  const blocked = new Set<CommandSequence | string>();
   const light = taken.filter((queued) => {
     const { work = 0 } = queued;
-    if (work === 0 && !held.has(laneOf(queued))) return true;
-    held.add(laneOf(queued));
+    if (work === 0 && !blocked.has(laneOf(queued))) return true;
+    blocked.add(laneOf(queued));
     heavy.push(queued);
     return false;
   });

@@ -205,7 +205,7 @@ const longAnswerBytes = 256 * 1024;
 const memoryPauseMs = 10;
 
 /** The most bytes that unfinished results of commands hold, before the last one. */
-const maxHeldBytes = 16 * 1024 * 1024;
+const maxRetainedBytes = 16 * 1024 * 1024;
 
 const noResult = new Uint8Array(0);
 
@@ -253,7 +253,7 @@ export class ReadSteps {
     const { memory, resultShare } = this;
     if (resultShare.bytes < largeAnswerBytes) return false;
     const othersBytes = memory.usedBytes("answers") - resultShare.bytes;
-    return resultShare.bytes >= maxHeldBytes || othersBytes >= memory.allowedBytes("answers");
+    return resultShare.bytes >= maxRetainedBytes || othersBytes >= memory.allowedBytes("answers");
   }
 
   /** Reads the result of a command that has taken effect, so it is never refused. */

@@ -6,7 +6,7 @@
 import type { LeaderView, StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
-import { heldPollMs, type Preparation } from "./preparation.ts";
+import { blockedPollMs, type Preparation } from "./preparation.ts";
 import { proposeEntries } from "./proposals.ts";
 
 /**
@@ -87,10 +87,10 @@ export class StateMachineTimerSource {
       return;
     }
     const clusterMs = this.raft.clusterTime.read(nowMs);
-    const isHeld = preparation.isHeld(nowMs);
+    const isBlocked = preparation.isBlocked(nowMs);
     const hasBegun = preparation.isPostponed || preparation.resumes === "timer";
-    if (isHeld || (!hasBegun && clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs)) {
-      this.pauseEndsMs = clusterMs + (isHeld ? heldPollMs : pauseMs);
+    if (isBlocked || (!hasBegun && clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs)) {
+      this.pauseEndsMs = clusterMs + (isBlocked ? blockedPollMs : pauseMs);
       this.isTold = false;
       this.tell(machine);
       return;

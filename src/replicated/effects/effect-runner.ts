@@ -29,7 +29,7 @@ const maxCountedBytes = 16_000_000;
 /** An effect is in memory as text of up to two bytes a character, and as the bytes of its request. */
 const effectCopies = 3;
 /** Twice the longest try. The platform can end an object without running its callbacks. */
-const maxHeldMs = 60_000;
+const maxReservedMs = 60_000;
 const retryMs = 1000;
 
 export class EffectRunner {
@@ -81,7 +81,7 @@ export class EffectRunner {
     if (bytes > share.bytes && (share.isWanted || !share.fits(bytes))) {
       return void this.awaitMemory(target, share, bytes);
     }
-    share.hold(bytes, maxHeldMs);
+    share.hold(bytes, maxReservedMs);
     this.host.make(next, (attempt) => {
       share.release();
       if (losses === this.losses) this.take(attempt);
@@ -105,7 +105,7 @@ export class EffectRunner {
 
   /** The effect stays in its table meanwhile. */
   private async awaitMemory(target: string, share: Share, bytes: number): Promise<void> {
-    await share.take(bytes, maxHeldMs);
+    await share.take(bytes, maxReservedMs);
     this.proceed(target, share);
     if (!this.busy.has(target)) this.check();
   }
@@ -120,7 +120,7 @@ export class EffectRunner {
   }
 
   private report(): void {
-    this.results.hold(commandCopies * (bytesOf(this.reporting) + bytesOf(this.unreported)), maxHeldMs);
+    this.results.hold(commandCopies * (bytesOf(this.reporting) + bytesOf(this.unreported)), maxReservedMs);
     if (this.reporting.length > 0 || this.unreported.length === 0) return;
     const batch = this.takeBatch();
     this.reporting = batch;

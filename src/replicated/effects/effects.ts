@@ -291,7 +291,7 @@ export class Effects implements Part, EffectQueue {
       if (!result.ok) this.givenUp(id, result.error.message);
       return;
     }
-    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command) && !this.schedules.hasBacklog;
+    const canRun = command.hasMethod(method) && !this.schedules.isPaused(command) && !this.schedules.hasBacklog;
     const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
     if (!canRun && schedule()) return;
     command.run(method, [result], 0, (needs) => {

@@ -154,7 +154,7 @@ export class Schedules implements Part {
     deleteMarks(this.sql, holdMark);
   }
 
-  isHeld({ clusterMs }: Clock): boolean {
+  isPaused({ clusterMs }: Clock): boolean {
     return clusterMs < holdEndsMs(this.sql);
   }
 
@@ -192,7 +192,7 @@ export class Schedules implements Part {
   }
 
   timeHasCome(command: CommandContext): void {
-    if (isHalfRestored(this.sql) || isVacant(this.sql) || this.isHeld(command)) return;
+    if (isHalfRestored(this.sql) || isVacant(this.sql) || this.isPaused(command)) return;
     // The effects take these rows first, so that they stay ahead of those that a method adds.
     if (firstEffectCopy(this.sql) !== null) return;
     const retryMs = readMark(this.sql, spaceMark);

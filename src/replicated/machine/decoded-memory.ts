@@ -7,7 +7,7 @@ const copies = 40;
 const freeLength = 4096;
 /** A batch that counts as this much runs without other large ones. */
 const maxBytes = memoryLimitBytes / 4;
-const maxHeldMs = 10_000;
+const maxReservedMs = 10_000;
 
 function bytesFor(length: number): number {
   return length <= freeLength ? 0 : Math.min(copies * length, maxBytes);
@@ -30,12 +30,12 @@ export class DecodedMemory {
     const { share } = this;
     if (share.fits(bytes) && (this.hasWaited || !share.isWanted)) return null;
     this.hasWaited = true;
-    return share.take(bytes, maxHeldMs).then(() => share.release());
+    return share.take(bytes, maxReservedMs).then(() => share.release());
   }
 
   hold(length: number): void {
     this.hasWaited = false;
-    if (length > freeLength) this.share.hold(bytesFor(length), maxHeldMs);
+    if (length > freeLength) this.share.hold(bytesFor(length), maxReservedMs);
   }
 
   release(): void {

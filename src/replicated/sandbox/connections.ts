@@ -92,8 +92,8 @@ export const holdSocket: Interceptor = (real, args, socket: WebSocket) => {
       if (gate === undefined || stateOf() === WebSocket.CLOSED) return send(...given);
       if (isClosing && name === "send") throw new TypeError("Can't call WebSocket send() after close().");
       isClosing ||= name === "close";
-      const held = asOfNow(given);
-      const make = (): void => void (stateOf() !== WebSocket.CLOSED && send(...held));
+      const gated = asOfNow(given);
+      const make = (): void => void (stateOf() !== WebSocket.CLOSED && send(...gated));
       return gate.hold({ make, refuse: () => void (isClosing &&= name === "send") });
     };
   for (const name of ["send", "close"]) intercept(socket, name, holding(name));

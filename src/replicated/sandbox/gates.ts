@@ -1,7 +1,7 @@
 /** Connects the code of an instance that may await the outside with its input gate and its output gate. */
 
 import type { Instance } from "../instance/instances.ts";
-import type { CallQueue, Gates } from "../base/held-calls.ts";
+import type { CallQueue, Gates } from "../base/gates.ts";
 import { attachedGates, outsideRuns, presentRun } from "./late-code.ts";
 
 export type { Gates };

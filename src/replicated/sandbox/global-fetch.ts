@@ -29,9 +29,9 @@ export function holdFetch(): Interceptor {
     // A method without gates is refused the global `fetch`. It gets here through one that a module has kept.
     const [output, gates] = [presentOutput(), presentGates()];
     const send = async (): Promise<unknown> => {
-      const held = asGiven(isReplaced ? args : [requestOf(args)], gates);
-      if (gates === undefined) return await whenReleased(output as Gates, () => real(...held));
-      return await gatedFetch(gates, signalOf(held), (signal) => sendWith(signal, real, held, isReplaced));
+      const gated = asGiven(isReplaced ? args : [requestOf(args)], gates);
+      if (gates === undefined) return await whenReleased(output as Gates, () => real(...gated));
+      return await gatedFetch(gates, signalOf(gated), (signal) => sendWith(signal, real, gated, isReplaced));
     };
     if (output !== undefined) return send();
     const signal = isReplaced ? undefined : signals?.getStore();

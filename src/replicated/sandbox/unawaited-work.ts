@@ -6,7 +6,7 @@
  * The `waitUntil` of `cloudflare:workers` hides all of these from the call.
  */
 
-import type { DeferredCall } from "../base/held-calls.ts";
+import type { DeferredCall } from "../base/gates.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
 /** After so many in one call, timers with a delay are real ones, and `fetch` never settles. */

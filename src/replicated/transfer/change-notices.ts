@@ -8,7 +8,7 @@ import type { BackupStatus, ReplicatedClass } from "../base/replicated-class.ts"
 import { storedName, storeName } from "../calls/ids.ts";
 import { type Command, encodePartCommand } from "../codec/call-codec.ts";
 import type { Effects } from "../effects/effects.ts";
-import { wakeMark } from "../effects/held-work.ts";
+import { wakeMark } from "../effects/paused-work.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";

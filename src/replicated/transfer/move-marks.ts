@@ -9,7 +9,7 @@ import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { hasCountedSteps } from "./copy-steps.ts";
-import { isHeldForRestore } from "./restore-hold.ts";
+import { isPausedForRestore } from "./restore-hold.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -111,7 +111,7 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
 /** Throws an error if a move or a restore could replace what a call has written to these tables. */
 export function refuseMovingTables(sql: Sql, changed: readonly { readonly name: string }[], now: Clock): void {
   if (changed.length === 0 || now.clusterMs >= holdEndsMs(sql)) return;
-  if (isHeldForRestore(sql, now)) {
+  if (isPausedForRestore(sql, now)) {
     throw new Error("This object is being restored, so it takes no writes. Call again later.");
   }
   const found = changed.find(({ name }) => readMark(sql, `moving ${name}`) !== undefined);

@@ -21,11 +21,11 @@ export function changeHold(sql: Sql, { hold }: HoldStep, now: Clock): void {
   for (const name of [holdMark, mark]) writeMark(sql, name, now.clusterMs + restoreHoldMs);
 }
 
-export function isHeldForRestore(sql: Sql, { clusterMs }: Clock): boolean {
+export function isPausedForRestore(sql: Sql, { clusterMs }: Clock): boolean {
   return clusterMs < (readMark(sql, mark) ?? 0);
 }
 
 export function requireRestoreHold(sql: Sql, now: Clock): void {
-  if (isHeldForRestore(sql, now)) return;
+  if (isPausedForRestore(sql, now)) return;
   throw new Error("The restore has stalled, and the object may have taken writes since its backup. Retry the restore.");
 }

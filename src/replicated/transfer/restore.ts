@@ -64,11 +64,11 @@ export async function restoreObject(
       }),
       isLast: step === empty.length + count - 1,
     }));
-  await (save === undefined ? replace() : whileHeld(target, restore.copy, save, replace));
+  await (save === undefined ? replace() : whilePaused(target, restore.copy, save, replace));
 }
 
 /** If a renewal fails, the hold can expire. The object then refuses the first step of `replace`, whose last one ends the hold. */
-async function whileHeld(
+async function whilePaused(
   target: Target,
   copy: number,
   save: () => Promise<void>,

@@ -42,7 +42,7 @@ interface LazyLife {
     truncate(length: number): void;
     use(life: LazyLife, work: () => void, keys?: readonly string[]): void;
   };
-  readonly held: DeferredCall[];
+  readonly gated: DeferredCall[];
   readonly isOver: boolean;
   connection: ConnectionState | null;
   turn(kind: "rest"): Promise<void>;
@@ -53,7 +53,7 @@ interface LazyLife {
 
 interface OpenTurn {
   /** How many changes stay if the turn fails, and the last held call that does. */
-  kept: { readonly changes: number; readonly held: DeferredCall | undefined };
+  kept: { readonly changes: number; readonly gated: DeferredCall | undefined };
   /** The journal when the turn began. */
   readonly before: { readonly length: number; readonly repeated: number };
   /** How many of its own changes it has repeated. */
@@ -136,9 +136,9 @@ export class LazyTurn {
   /** Takes back the open turn, because no part of it may survive without the rest. */
   undo(): void {
     if (this.open === null) return;
-    const [{ journal, held }, { kept }] = [this.life, this.open];
+    const [{ journal, gated }, { kept }] = [this.life, this.open];
     journal.truncate(kept.changes);
-    held.splice(kept.held === undefined ? 0 : held.indexOf(kept.held) + 1);
+    gated.splice(kept.gated === undefined ? 0 : gated.indexOf(kept.gated) + 1);
     this.open = null;
   }
 
@@ -163,7 +163,7 @@ export class LazyTurn {
   }
 
   private position(): OpenTurn["kept"] {
-    return { changes: this.life.journal.length, held: this.life.held.at(-1) };
+    return { changes: this.life.journal.length, gated: this.life.gated.at(-1) };
   }
 
   private transact(open: OpenTurn, keys: readonly string[] | undefined, work: () => void): void {

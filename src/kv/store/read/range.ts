@@ -40,11 +40,11 @@ export interface Source {
   /** How many bytes a sort by value may hold beside the budget. Missing for a command, which holds nothing beside it. */
   readonly sortBytes?: number;
   /** Missing for a command, which does not pause. */
-  readonly held?: Held;
+  readonly memory?: RangeMemory;
 }
 
 /** The heap that the ranges of one query hold. */
-export class Held {
+export class RangeMemory {
   /** The number of the items of finished ranges, and their heap. */
   items = 0;
   itemBytes = 0;
@@ -64,7 +64,7 @@ export class Held {
 
   /** Makes a new source count here. A copy would slow short reads. */
   countIn(source: Source): Source {
-    return Object.assign(source, { held: this });
+    return Object.assign(source, { memory: this });
   }
 }
 
@@ -98,7 +98,7 @@ export function* rangeSteps(source: Source, operation: RangeOperation, budget: A
     : yield* matchingSteps(source, operation, order, budget);
   const [first] = states;
   // The read of one key needs no list.
-  if (states.length === 1 && first !== undefined) source.held?.add(1, heapBytes.item + knownBytes(first, !keysOnly));
+  if (states.length === 1 && first !== undefined) source.memory?.add(1, heapBytes.item + knownBytes(first, !keysOnly));
   const items =
     states.length <= 1
       ? yield* itemSteps(source, states, !keysOnly, budget)
@@ -113,8 +113,8 @@ export function* listSteps(
   withValues: boolean,
   budget: AnswerBudget,
 ): Steps<ItemList> {
-  const { held = new Held() } = source;
-  const list = new ItemList(held.items + states.length > maxPlainItems);
+  const { memory = new RangeMemory() } = source;
+  const list = new ItemList(memory.items + states.length > maxPlainItems);
   const known = states.reduce((sum, state) => sum + knownBytes(state, withValues), 0);
   if (!budget.allows(known)) budget.exceed();
   const { remaining } = budget;
@@ -123,11 +123,11 @@ export function* listSteps(
     states.length * (list.frameBytes - itemFrameBytes) + Math.max(known, remaining - budget.remaining);
   for (const chunk of chunks(states, withValues, packedTogether)) {
     if (budget.isExceeded) break;
-    held.openBytes = stateBytes + itemBytes();
+    memory.openBytes = stateBytes + itemBytes();
     for (const item of yield* itemSteps(source, chunk, withValues, budget)) list.push(item);
   }
   if (budget.isExceeded) return new ItemList(false);
-  held.add(states.length, itemBytes());
+  memory.add(states.length, itemBytes());
   return list;
 }
 
@@ -136,8 +136,8 @@ function heapOf(states: readonly KeyState[]): number {
 }
 
 /** Call it when a step ends. */
-function holdStates({ held }: Source, states: readonly KeyState[]): undefined {
-  if (held !== undefined) held.openBytes = heapOf(states);
+function holdStates({ memory }: Source, states: readonly KeyState[]): undefined {
+  if (memory !== undefined) memory.openBytes = heapOf(states);
 }
 
 export function countSpan(view: KeyView, span: KeySpan): number {
@@ -312,18 +312,18 @@ function* valueSortSteps(source: Source, operation: RangeOperation, budget: Answ
 /** The same for a query that returns less than it reads. Only its result counts towards the budget. */
 function* minValueSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
   const { limit } = operation;
-  const { view, pace, sortBytes = 0, held = new Held() } = source;
+  const { view, pace, sortBytes = 0, memory = new RangeMemory() } = source;
   const sizeOf = (item: Item): number =>
     itemFrameBytes + item.key.length + (item.value?.length ?? 0) + budget.sizeOf(item);
-  const list = new ItemList(limit === 0 || held.items + 2 * limit > maxPlainItems);
+  const list = new ItemList(limit === 0 || memory.items + 2 * limit > maxPlainItems);
   const { items } = list;
-  let [count, matching, heldBytes] = [0, 0, 0];
+  let [count, matching, retainedBytes] = [0, 0, 0];
   const arrangeAs = (keysOnly: boolean): void =>
     list.rearrange((all) => {
       arrange(all, { ...operation, keysOnly });
-      heldBytes = all.reduce((sum, item) => sum + sizeOf(item), 0);
+      retainedBytes = all.reduce((sum, item) => sum + sizeOf(item), 0);
     });
-  const heap = (): number => heldBytes + items.length * (list.frameBytes - itemFrameBytes);
+  const heap = (): number => retainedBytes + items.length * (list.frameBytes - itemFrameBytes);
   for (const slice of slicesOf(view, operation)) {
     count += slice.length;
     const passing = slice.filter((state) => passes(state, operation));
@@ -331,21 +331,21 @@ function* minValueSteps(source: Source, operation: RangeOperation, budget: Answe
       matching += states.length;
       for (const item of yield* itemSteps(source, states, true, new AnswerBudget(Number.POSITIVE_INFINITY))) {
         list.push(item);
-        heldBytes += sizeOf(item);
+        retainedBytes += sizeOf(item);
       }
       const hasSurplus = items.length >= limit + Math.min(limit, maxSurplusItems);
-      if (limit > 0 && (hasSurplus || heldBytes > sortBytes)) arrangeAs(false);
-      held.openBytes = heap();
+      if (limit > 0 && (hasSurplus || retainedBytes > sortBytes)) arrangeAs(false);
+      memory.openBytes = heap();
       const certainItems = limit > 0 ? Math.min(limit, items.length) : items.length;
-      if (heldBytes <= sortBytes && budget.allows(certainItems * itemFrameBytes)) continue;
+      if (retainedBytes <= sortBytes && budget.allows(certainItems * itemFrameBytes)) continue;
       budget.exceed();
       return { kind: "range", items: [], count: 0, more: false };
     }
     if (pace.endsStep()) yield;
   }
   arrangeAs(operation.keysOnly);
-  budget.take(heldBytes);
-  held.add(items.length, heap());
+  budget.take(retainedBytes);
+  memory.add(items.length, heap());
   return { kind: "range", items, count, more: limit > 0 && matching > limit };
 }
 

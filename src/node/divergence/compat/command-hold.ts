@@ -19,7 +19,7 @@ export interface CheckOutcome {
 
 export class CommandHold {
   private readonly sinceMs: number;
-  private hasHeld = false;
+  private hasBlocked = false;
   /** Whether the last check has lacked a majority because of the code of its nodes. An outage ends by itself. */
   private isIncomparable = false;
   /** Whether any report has said or shown so. Null until a peer has taken part in a check. */
@@ -31,13 +31,13 @@ export class CommandHold {
 
   /** Whether commands are waiting for the whole pass. */
   get awaitsPass(): boolean {
-    return this.hasHeld && this.mayDiffer === true;
+    return this.hasBlocked && this.mayDiffer === true;
   }
 
   /** Called while commands are queued. The first check shows whether any state may differ. */
   holds(isDisputed: boolean, nowMs: number): boolean {
     if (this.mayDiffer === false) return false;
-    this.hasHeld = true;
+    this.hasBlocked = true;
     return !this.isIncomparable || isDisputed || nowMs < this.sinceMs + maxAwaitedMs;
   }
 

@@ -17,8 +17,8 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
     withinSeeds: 10,
     install: () =>
       patchMethod(Life.prototype, "release", (self, _, original) => {
-        const { host, held } = self as unknown as Life;
-        host.make(held.splice(0));
+        const { host, gated } = self as unknown as Life;
+        host.make(gated.splice(0));
         return original();
       }),
   },
@@ -65,9 +65,9 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
     withinSeeds: 10,
     install: () =>
       patchMethod(Life.prototype, "committed", (self, _, original) => {
-        const [{ held }, { length }] = [self as unknown as Life, (self as unknown as Life).held];
+        const [{ gated }, { length }] = [self as unknown as Life, (self as unknown as Life).gated];
         const result = original();
-        if (held.length > length) Object.assign(held[length]!, { isUpload: true });
+        if (gated.length > length) Object.assign(gated[length]!, { isUpload: true });
         return result;
       }),
   },

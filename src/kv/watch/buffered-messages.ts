@@ -6,7 +6,7 @@ import type { Watcher } from "./watcher.ts";
 /** A character can take this many bytes. */
 const charBytes = 2;
 
-export class HeldMessages {
+export class BufferedMessages {
   private readonly maxLength: number;
   private readonly share = isolate.memory().share("heldEvents");
   private messages: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];

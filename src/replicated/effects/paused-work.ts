@@ -13,14 +13,14 @@ export const wakeMark = "closed until";
 export function activeParts(sql: Sql, parts: Parts, { isClosed, hibernation }: ReplicatedClass): readonly Part[] {
   const { schedules, effects, presence, sockets } = parts;
   if (isClosed?.() !== true) return [schedules, effects, hibernation === undefined ? presence : sockets];
-  return [new HeldWork(sql, parts), {}, hibernation === undefined ? presence : {}];
+  return [new PausedWork(sql, parts), {}, hibernation === undefined ? presence : {}];
 }
 
 /**
  * No deploy wakes an idle object, so the object can learn of its reopening only from its own alarm. While work is due, the group
  * therefore wakes at growing intervals. A group without due work stays idle.
  */
-class HeldWork implements Part {
+class PausedWork implements Part {
   private readonly sql: Sql;
   private readonly parts: Parts;
 

@@ -8,11 +8,11 @@ import { GatedSocket } from "../sandbox/gated-socket.ts";
 import { runAs } from "../sandbox/late-code.ts";
 import { sizeOf, SocketInbox } from "../sandbox/socket-inbox.ts";
 import type { Life } from "../wrapped/life.ts";
-import { ClientEnds } from "./client-ends.ts";
-import { losesLead, regainLead } from "./lead-watch.ts";
+import { ClientEnds } from "../hosted/client-ends.ts";
+import { losesLead, regainLead } from "../hosted/lead-watch.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
-export interface HeldHost {
+export interface SocketHost {
   readonly instances: Instances;
   /** The context with the real sockets. */
   readonly own: DurableObjectState;
@@ -31,18 +31,18 @@ type Handle = (object: Partial<DurableObject>, life: Life) => unknown;
 const forgotten = "durable-raft: forgotten";
 
 /** The sockets outlast a hibernation, and no other end of an instance. */
-export class HeldSockets {
+export class HostedSockets {
   readonly clientEnds: ClientEnds;
-  private readonly host: HeldHost;
+  private readonly host: SocketHost;
   /** The oldest first. The platform's list loses a socket before the turn of its close handler. */
-  private readonly held = new Set<GatedSocket>();
+  private readonly hosted = new Set<GatedSocket>();
   private readonly known = new WeakMap<WebSocket, GatedSocket>();
   private inbox = new SocketInbox<string | ArrayBuffer>();
   private waking: Promise<void> | null = null;
   private eventTimeoutMs: number | null = null;
   private watched: Node | undefined;
 
-  constructor(host: HeldHost) {
+  constructor(host: SocketHost) {
     this.host = host;
     this.clientEnds = new ClientEnds(host.own);
     for (const socket of host.own.getWebSockets().toReversed()) this.find(socket);
@@ -57,7 +57,7 @@ export class HeldSockets {
     },
     // As in workerd (2026-12): closing sockets are included, and the newest comes first unless there is a tag.
     getWebSockets: (tag) => {
-      const all = this.host.life()?.isOver === true ? [] : [...this.held];
+      const all = this.host.life()?.isOver === true ? [] : [...this.hosted];
       const found = tag === undefined ? all.toReversed() : all.filter(({ tags }) => tags.includes(tag));
       return found.map((one) => one.listed());
     },
@@ -74,7 +74,7 @@ export class HeldSockets {
 
   /** See `StateMachine.needsLeader`. A socket from `accept()` keeps its instance busy. */
   readonly needsLeader = (): boolean =>
-    this.held.size + this.clientEnds.lifelines.size > 0 || lifeOf(this.host.instances.writer)?.isBusy === true;
+    this.hosted.size + this.clientEnds.lifelines.size > 0 || lifeOf(this.host.instances.writer)?.isBusy === true;
 
   /** Responds to a Worker that asks for a socket. */
   collect({ headers }: Request): Response {
@@ -97,14 +97,14 @@ export class HeldSockets {
 
   /** Does what the restart of a plain object does, so no handler runs. */
   reset(): void {
-    for (const one of this.held) {
+    for (const one of this.hosted) {
       // Code of the dropped instance can still be running.
       one.seal(forgotten);
       one.closeNow(reconnect);
     }
-    if (this.held.size > 0) this.host.own.setWebSocketAutoResponse();
+    if (this.hosted.size > 0) this.host.own.setWebSocketAutoResponse();
     for (const lifeline of this.clientEnds.lifelines) this.clientEnds.cut(lifeline);
-    this.held.clear();
+    this.hosted.clear();
     this.eventTimeoutMs = null;
     this.inbox = new SocketInbox();
   }
@@ -139,11 +139,11 @@ export class HeldSockets {
     await this.event(one, async (object, life) => {
       one.ended();
       // It stays listed for this turn, even if the handler goes on.
-      life.post(() => this.held.delete(one));
+      life.post(() => this.hosted.delete(one));
       try {
         await handle(object, life);
       } finally {
-        this.held.delete(one);
+        this.hosted.delete(one);
       }
     });
     one.closeNow([1000]);
@@ -158,7 +158,7 @@ export class HeldSockets {
     if (host.instances.writer === null) this.waking ??= this.wake().finally(() => (this.waking = null));
     await this.waking;
     const life = lifeOf(host.instances.writer);
-    if (life === undefined || !this.held.has(one)) return;
+    if (life === undefined || !this.hosted.has(one)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const run = async (): Promise<void> => {
       try {
@@ -189,12 +189,12 @@ export class HeldSockets {
   /** Returns undefined for a socket of which the class knows nothing, or no longer. */
   private find(socket: WebSocket): GatedSocket | undefined {
     const known = this.known.get(socket);
-    if (known !== undefined) return this.held.has(known) ? known : undefined;
+    if (known !== undefined) return this.hosted.has(known) ? known : undefined;
     const tags = this.host.own.getTags(socket);
     if (this.clientEnds.isLifeline(tags) || socket.deserializeAttachment() === forgotten) return undefined;
     const one = new GatedSocket(socket, tags, (make) => this.host.life()?.hold({ make, refuse: () => undefined }));
     this.known.set(socket, one);
-    this.held.add(one);
+    this.hosted.add(one);
     return one;
   }
 }
