@@ -21,7 +21,7 @@ export function useLoaded<Value>(
 ): Loaded<Value> {
   const [state, setState] = useState<{ key: string; value?: Value; error?: unknown }>({ key });
   const [isLoading, setLoading] = useState(true);
-  const [turn, setTurn] = useState(0);
+  const [reloads, setReloads] = useState(0);
   const latest = useRef({ load, everyMs });
   latest.current = { load, everyMs };
 
@@ -54,9 +54,9 @@ export function useLoaded<Value>(
       clearTimeout(timer);
       document.removeEventListener("visibilitychange", whenVisible);
     };
-  }, [key, turn]);
+  }, [key, reloads]);
 
-  const reload = useCallback(() => setTurn((before) => before + 1), []);
+  const reload = useCallback(() => setReloads((before) => before + 1), []);
   const isCurrent = state.key === key;
   return { value: isCurrent ? state.value : undefined, error: isCurrent ? state.error : undefined, isLoading, reload };
 }

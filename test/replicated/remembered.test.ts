@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { inTurn } from "../../src/replicated/sandbox/turns.ts";
+import { inSection } from "../../src/replicated/sandbox/sections.ts";
 import { plainGroupOf } from "../../src/replicated/calls/object-names.ts";
 import { readStatements } from "../../src/replicated/tables/statement.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
@@ -55,7 +55,7 @@ test("code that outlives its method keeps nothing of the call", async () => {
     echo(given: object) {
       const result = { ...given };
       seen.push(new WeakRef(given), new WeakRef(result), new WeakRef(this.sql));
-      void inTurn(this.scope, leave);
+      void inSection(this.scope, leave);
       return Promise.resolve(result);
     }
   }

@@ -24,7 +24,7 @@ import { resource } from "./resource.ts";
 
 export const placeRoutes = [
   resource("/leases/:id/place", { POST: enterQueue }),
-  resource("/leases/:id/place/wait", { POST: awaitTurn }),
+  resource("/leases/:id/place/wait", { POST: awaitAdmission }),
 ];
 
 const kinds = ["locks", "elections", "permits", "once"] as const;
@@ -45,7 +45,7 @@ async function enterQueue(call: GroupRequest): Promise<Response> {
 }
 
 /** Returns a stream of one event, `standing` or `failure`. The comments before it reveal that the client has disconnected. */
-async function awaitTurn(call: GroupRequest): Promise<Response> {
+async function awaitAdmission(call: GroupRequest): Promise<Response> {
   const { request, parameters } = call;
   memoryOf(request).use = "waiters";
   const end = new AbortController();

@@ -9,7 +9,7 @@ import { notConnected } from "./status.ts";
 /** Fewer than the 128 concurrent writes that a node always admits. */
 export const maxActiveCalls = 100;
 /** A call counts for this long at most, so that calls on lost connections or without a leader do not block all others. */
-export const maxTurnMs = 5000;
+export const maxSlotMs = 5000;
 
 /**
  * A client of gRPC can send thousands of calls at once, and each would open a connection to the store. Renewals would wait
@@ -28,22 +28,22 @@ export class CallQueue {
   async run<Result>(client: object, signal: AbortSignal, send: () => Promise<Result>): Promise<Result> {
     if (signal.aborted) throw notConnected();
     if (this.active < maxActiveCalls) this.active += 1;
-    else await this.untilTurn(client, signal);
-    let hasTurn = true;
-    const endTurn = (): void => {
-      if (hasTurn) this.passTurn();
-      hasTurn = false;
+    else await this.untilSlot(client, signal);
+    let hasSlot = true;
+    const releaseSlot = (): void => {
+      if (hasSlot) this.passSlot();
+      hasSlot = false;
     };
-    const timer = setTimeout(endTurn, maxTurnMs);
+    const timer = setTimeout(releaseSlot, maxSlotMs);
     try {
       return await send();
     } finally {
       clearTimeout(timer);
-      endTurn();
+      releaseSlot();
     }
   }
 
-  private untilTurn(client: object, signal: AbortSignal): Promise<void> {
+  private untilSlot(client: object, signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const calls = this.waiting.get(client) ?? new Set();
       const start = (): void => resolve(signal.removeEventListener("abort", cancel));
@@ -56,7 +56,7 @@ export class CallQueue {
     });
   }
 
-  private passTurn(): void {
+  private passSlot(): void {
     for (const [client, calls] of this.waiting) {
       this.waiting.delete(client);
       const [start] = calls;

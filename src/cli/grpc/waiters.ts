@@ -6,7 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { pause } from "../../support/time.ts";
-import { type CallQueue, maxTurnMs } from "./call-queue.ts";
+import { type CallQueue, maxSlotMs } from "./call-queue.ts";
 import { connectionLost, grpcCode, hasCode } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
 import { type Caller, parseMessage, type Upstream } from "./upstream.ts";
@@ -52,7 +52,7 @@ export class Waiters {
     const { token, signal } = caller;
     const { name = "", lease = "0" } = request as Partial<Waiter>;
     // The store then chooses the key and the lease.
-    if (lease === "0") return await this.inTurn(client, caller, request, () => send(signal));
+    if (lease === "0") return await this.inSlot(client, caller, request, () => send(signal));
     const id = `${name} ${lease}`;
     const waiter = this.waiters.get(id) ?? { name, lease, calls: 0, withdrawals: 0 };
     this.waiters.set(id, waiter);
@@ -73,7 +73,7 @@ export class Waiters {
       });
     };
     try {
-      return await this.inTurn(client, caller, request, enter);
+      return await this.inSlot(client, caller, request, enter);
     } finally {
       waiter.calls -= 1;
       waiter.isAbandoned ||= isPending;
@@ -91,20 +91,20 @@ export class Waiters {
   }
 
   /** The call takes a turn like other unary calls, and passes it on when it only waits for the holder. */
-  private inTurn(
+  private inSlot(
     client: object,
     caller: Caller,
     request: JsonMessage,
     enter: () => Promise<JsonMessage>,
   ): Promise<JsonMessage> {
     return new Promise((resolve, reject) => {
-      const takeTurn = (): Promise<unknown> => {
+      const takeSlot = (): Promise<unknown> => {
         let hasEnded = false;
         const response = enter().finally(() => (hasEnded = true));
         resolve(response);
         return Promise.race([response, this.untilEntered(caller, request, () => hasEnded)]);
       };
-      this.queue.run(client, caller.signal, takeTurn).catch(reject);
+      this.queue.run(client, caller.signal, takeSlot).catch(reject);
     });
   }
 
@@ -113,7 +113,7 @@ export class Waiters {
     const { name = "", lease = "0" } = request as Partial<Waiter>;
     // Without a lease the key is unknown, so any waiter counts.
     const range = { ...(lease === "0" ? spanOf(name) : { key: keyOf(name, lease) }), count_only: true };
-    for (let pausedMs = 0; pausedMs < maxTurnMs; pausedMs += entryCheckMs) {
+    for (let pausedMs = 0; pausedMs < maxSlotMs; pausedMs += entryCheckMs) {
       await pause(entryCheckMs);
       if (hasEnded() || caller.signal.aborted) return;
       if (!this.queue.isFull) continue;

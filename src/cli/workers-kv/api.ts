@@ -51,7 +51,7 @@ export class CloudflareApi {
   /** Retries after a lost connection, a server error or the rate limit, and throws at a spent quota. Call it once at a time. */
   async send(method: string, path: string, body?: object): Promise<Reply> {
     for (let attempt = 1; ; attempt += 1) {
-      await this.waitForTurn();
+      await this.waitForSlot();
       const reply = await this.sendOnce(method, path, body).catch((error: unknown) => {
         if (attempt < maxAttempts) return;
         const cause = networkFailure(this.url, error) ?? messageOf((error as Error).cause ?? error);
@@ -74,7 +74,7 @@ export class CloudflareApi {
     return { status: response.status, headers: response.headers, body: Buffer.from(await response.arrayBuffer()) };
   }
 
-  private async waitForTurn(): Promise<void> {
+  private async waitForSlot(): Promise<void> {
     const freeMs = limits.map(({ requests, windowMs }) => (this.sentMs.at(-requests) ?? -Infinity) + windowMs);
     const waitMs = Math.max(this.resumeMs, ...freeMs) - Date.now();
     if (waitMs > 5000) this.warn(`Waiting ${formatDuration(waitMs)} for Cloudflare's rate limit.`);

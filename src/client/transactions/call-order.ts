@@ -12,7 +12,7 @@ interface Queue {
 }
 
 /** Turns of the event loop. A stream or promise whose data is at hand takes fewer, so reads keep their order behind it. */
-const maxIdleTurns = 8;
+const maxIdleTicks = 8;
 const overtaken =
   "A read in a transaction did not wait for an earlier write of its key, because that write was waiting for a stream or a promise. Await the write before you read its key.";
 
@@ -27,7 +27,7 @@ export class CallOrder {
   /** The library's own work, which ends whatever the program does. */
   readonly #work = new Set<Promise<unknown>>();
   /** The turns since a call last made progress. Undefined while they are not counted. */
-  #idleTurns: number | undefined;
+  #idleTicks: number | undefined;
 
   /** The keys with calls that have not ended. */
   keys(): KeyId[] {
@@ -51,7 +51,7 @@ export class CallOrder {
       };
       this.#reads.add(run);
       void this.queue(id, () => Promise.resolve(run()));
-      if (this.#idleTurns === undefined) void this.#releaseReads();
+      if (this.#idleTicks === undefined) void this.#releaseReads();
       else this.#noteProgress();
     });
   }
@@ -72,18 +72,18 @@ export class CallOrder {
    * That may in turn wait for any read, even for an earlier one, as with a loader that batches reads. So all of them go ahead.
    */
   async #releaseReads(): Promise<void> {
-    this.#idleTurns = 0;
-    while (this.#reads.size > 0 && (this.#idleTurns < maxIdleTurns || this.#work.size > 0)) {
-      this.#idleTurns += 1;
+    this.#idleTicks = 0;
+    while (this.#reads.size > 0 && (this.#idleTicks < maxIdleTicks || this.#work.size > 0)) {
+      this.#idleTicks += 1;
       await (this.#work.size > 0 ? Promise.allSettled(this.#work) : pause(0, undefined));
     }
-    this.#idleTurns = undefined;
+    this.#idleTicks = undefined;
     if (this.#reads.size > 0) warn(overtaken);
     for (const run of this.#reads) run();
   }
 
   #noteProgress(): void {
-    this.#idleTurns &&= 0;
+    this.#idleTicks &&= 0;
   }
 
   /** Runs a call after the earlier ones of its key. Later ones wait for it. */

@@ -9,7 +9,7 @@ import type { KeyId } from "../base/key-id.ts";
 import { unlessAborted } from "../base/limit.ts";
 import { Receipt, type ReceiptOptions, receiptOptions } from "./receipt.ts";
 import { maxOperations, settling, type Transaction, TransactionRun } from "./transaction.ts";
-import { conflictTimeout, Turns } from "./turns.ts";
+import { conflictTimeout, Priority } from "./priority.ts";
 import type { Compare, Operation, Txn } from "../base/types.ts";
 
 export interface TransactionOptions extends ReceiptOptions {
@@ -27,7 +27,7 @@ type Work = (tx: Transaction) => unknown;
 interface Context {
   readonly api: Api;
   readonly call: Call;
-  readonly turns: Turns;
+  readonly priority: Priority;
   readonly receipt: Receipt | undefined;
 }
 
@@ -46,12 +46,12 @@ export async function transaction<Result>(
   const options = checked(given, [...callOptions, ...receiptOptions], true);
   const receipt = Receipt.of(options);
   return (await inCall(options, (call) =>
-    untilCommitted({ api, call, receipt, turns: new Turns(api, call) }, work),
+    untilCommitted({ api, call, receipt, priority: new Priority(api, call) }, work),
   )) as Result;
 }
 
 async function untilCommitted(context: Context, work: Work): Promise<unknown> {
-  const { api, call, turns, receipt } = context;
+  const { api, call, priority, receipt } = context;
   const contested = new Set<KeyId>();
   let run = new TransactionRun(api, call);
   let previous = run;
@@ -59,17 +59,17 @@ async function untilCommitted(context: Context, work: Work): Promise<unknown> {
     while (!call.signal.aborted) {
       const outcome = (await receipt?.find(api, call)) ?? (await attempt(context, run, work));
       if (outcome !== undefined) return outcome.result;
-      turns.release();
+      priority.release();
       for (const id of run.contestedSince(previous)) contested.add(id);
-      const reads = await turns.afterLoss([...contested].toReversed(), run.smallReads());
+      const reads = await priority.afterLoss([...contested].toReversed(), run.smallReads());
       [previous, run] = [run, new TransactionRun(api, call, reads)];
     }
     throw endedError(undefined, false);
   } catch (error) {
     const isLate = hasCode(error, "aborted", "timeout") && !error.ambiguous;
-    throw isLate && call.signal.aborted && turns.losses > 0 ? conflictTimeout() : error;
+    throw isLate && call.signal.aborted && priority.losses > 0 ? conflictTimeout() : error;
   } finally {
-    turns.release();
+    priority.release();
   }
 }
 
@@ -116,7 +116,7 @@ async function giveUp(run: TransactionRun): Promise<never> {
  * @param recorded the value of the receipt
  */
 async function commit(context: Context, run: TransactionRun, recorded = ""): Promise<boolean> {
-  const { api, call, turns, receipt } = context;
+  const { api, call, priority, receipt } = context;
   const writes = [...[...run.writes.values()].map(({ operation }) => operation), ...(receipt?.writes(recorded) ?? [])];
   if (run.compares.size > maxCompares) {
     throw new RaftError(
@@ -125,13 +125,13 @@ async function commit(context: Context, run: TransactionRun, recorded = ""): Pro
     );
   }
   // The turn of a range has the name of its first key. It holds back the transactions that list the same range.
-  const guards = turns.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
+  const guards = priority.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
   const compares = [...run.compares.values(), ...guards, ...(receipt?.isAbsent ?? [])];
-  const [outcome] = await turns.commit([txnOf(compares, writes)]).send(api, call);
+  const [outcome] = await priority.commit([txnOf(compares, writes)]).send(api, call);
   if (!(outcome instanceof RaftError)) return hasSucceeded(outcome);
   if (outcome.code === "future_revision") return false;
   if (outcome.code !== "forbidden" || outcome.ambiguous) throw outcome;
-  if (turns.areAllowed) turns.areAllowed = false;
+  if (priority.areAllowed) priority.areAllowed = false;
   else if ((await receipt?.hasMoved(api, call)) === true) return false;
   else if (receipt?.share() !== true) throw outcome;
   return await commit(context, run, recorded);

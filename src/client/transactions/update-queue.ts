@@ -15,7 +15,7 @@ import type { KeyId } from "../base/key-id.ts";
 import { pause } from "../base/limit.ts";
 import { readKeys } from "../keys/reading.ts";
 import type { Receipt } from "./receipt.ts";
-import { conflictTimeout, Turns } from "./turns.ts";
+import { conflictTimeout, Priority } from "./priority.ts";
 import type { ClientEntry } from "../base/types.ts";
 import { type Link, type Outcome, Round, type Step } from "./update-round.ts";
 import type { BatchResult } from "../keys/writing.ts";
@@ -186,17 +186,17 @@ class Caller {
 class Sender {
   readonly owner: Caller;
   readonly #queue: Queue;
-  readonly #turns: Turns;
+  readonly #priority: Priority;
 
   constructor(owner: Caller) {
     this.owner = owner;
     this.#queue = owner.queue;
-    this.#turns = new Turns(owner.update.api, owner.update.call, () => this.#queue.callers.size);
+    this.#priority = new Priority(owner.update.api, owner.update.call, () => this.#queue.callers.size);
   }
 
   async run(): Promise<void> {
     try {
-      for (let hasLost = false; this.#isInCharge(); this.#turns.release()) {
+      for (let hasLost = false; this.#isInCharge(); this.#priority.release()) {
         const round: Round<Caller> | undefined = this.owner.sent ?? (await this.#prepare(hasLost));
         hasLost = round !== undefined && !(await this.#commit(round));
       }
@@ -206,7 +206,7 @@ class Sender {
       // Any other error may be due to the time or the request of this caller, so the next one tries for itself.
       for (const caller of [this.owner, ...(isAccessLost(error) ? this.#queue.callers : [])]) caller.fail(error);
     } finally {
-      this.#turns.release();
+      this.#priority.release();
     }
   }
 
@@ -221,11 +221,11 @@ class Sender {
     // The updates of one `Promise.all` join before the read.
     await Promise.resolve();
     const { joined } = queue;
-    const reads = hasLost ? await this.#turns.afterLoss([id], [id]) : undefined;
+    const reads = hasLost ? await this.#priority.afterLoss([id], [id]) : undefined;
     if (reads === undefined) queue.rollCall();
     const stored = (reads ?? (await readKeys(api, [id], call))).entries.get(id) ?? null;
     const links: Link<Caller>[] = [];
-    const [endMs, maxLines] = [Date.now() + maxRoundMs, this.#turns.areAllowed ? queue.maxLines : 1];
+    const [endMs, maxLines] = [Date.now() + maxRoundMs, this.#priority.areAllowed ? queue.maxLines : 1];
     let [entry, bytes] = [stored, 0];
     for (const caller of [...queue.callers].toSorted((one, other) => one.number - other.number)) {
       if (!this.#isInCharge()) return undefined;
@@ -240,7 +240,7 @@ class Sender {
     // A caller that has left meanwhile was told that nothing is written, and the later steps build on its step.
     const left = links.findIndex(({ caller }) => !this.#isWaiting(caller));
     if (!this.#isInCharge()) return undefined;
-    const round = new Round(id, stored, left < 0 ? links : links.slice(0, left), this.#turns);
+    const round = new Round(id, stored, left < 0 ? links : links.slice(0, left), this.#priority);
     for (const { caller } of round.writers) caller.sent = round;
     return round;
   }
@@ -304,7 +304,7 @@ class Sender {
       queue.maxLines = Math.min(maxRoundLines, 2 * queue.maxLines);
       return results;
     }
-    if (first.code === "forbidden" && this.#turns.areAllowed) this.#turns.areAllowed = false;
+    if (first.code === "forbidden" && this.#priority.areAllowed) this.#priority.areAllowed = false;
     else if (writers.length > 1) queue.maxLines = Math.ceil(writers.length / 4);
     else return results;
     return [];

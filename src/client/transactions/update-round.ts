@@ -4,7 +4,7 @@ import { type Commit, hasSucceeded } from "./commit.ts";
 import { RaftError } from "../base/errors.ts";
 import { type KeyId, keyOf } from "../base/key-id.ts";
 import type { Receipt } from "./receipt.ts";
-import type { Turns } from "./turns.ts";
+import type { Priority } from "./priority.ts";
 import type { ClientEntry, Compare, Operation, Txn } from "../base/types.ts";
 import type { BatchResult } from "../keys/writing.ts";
 
@@ -41,12 +41,12 @@ export class Round<Caller> {
    * and the version that the line before leaves. Another caller may have written the same value with other metadata, so they
    * also require a turn that only the first line takes.
    */
-  constructor(id: KeyId, stored: ClientEntry | null, links: readonly Link<Caller>[], turns: Turns) {
+  constructor(id: KeyId, stored: ClientEntry | null, links: readonly Link<Caller>[], priority: Priority) {
     this.links = links;
     this.writers = links.filter(({ step }) => step.writes.length > 0);
     const key = keyOf(id);
-    const chain = this.writers.length > 1 ? [turns.takeInCommit(id)] : [];
-    let compares: Compare[] = [{ key, target: "modRevision", to: stored?.modRevision ?? 0 }, ...turns.guards([id])];
+    const chain = this.writers.length > 1 ? [priority.takeInCommit(id)] : [];
+    let compares: Compare[] = [{ key, target: "modRevision", to: stored?.modRevision ?? 0 }, ...priority.guards([id])];
     let [before, version] = [stored, stored?.version ?? 0];
     const lines = this.writers.map(({ step: { writes, entry }, receipt }, at): Txn => {
       const success = at === 0 ? [...writes, ...chain.map(({ take }) => take)] : writes;
@@ -59,7 +59,7 @@ export class Round<Caller> {
         ? line
         : { success, if: [...line.if, ...receipt.isAbsent], failure: [receipt.lookup] };
     });
-    this.commit = lines.length === 0 ? undefined : turns.commit(lines);
+    this.commit = lines.length === 0 ? undefined : priority.commit(lines);
   }
 
   /** The outcomes of the callers that are done. The others have to run again. */

@@ -41,7 +41,7 @@ import { checkFields } from "./administration-fields.ts";
 import { askLeader } from "./ask-leader.ts";
 import type { BatchAnswer, CommandAnswer } from "./batch-rounds.ts";
 import { openAtLeader, openAtNode } from "./openings.ts";
-import { askInTurn, askMajorityOrLeader, type NodeQuery } from "./reads.ts";
+import { askInOrder, askMajorityOrLeader, type NodeQuery } from "./reads.ts";
 import { type RecentQuery, RecentReads } from "./recent-reads.ts";
 import { sendWrite, sendWriteAs, type Write } from "./writes.ts";
 
@@ -258,7 +258,7 @@ export class ClusterClient {
 
   /** Reads at the nodes that you choose, and returns the first result. The read can be stale. */
   queryNodes(target: Target, query: NodeQuery): Promise<NodeAnswer> {
-    return this.read(target, query.query, () => askInTurn(this.nodes, target, query));
+    return this.read(target, query.query, () => askInOrder(this.nodes, target, query));
   }
 
   /**

@@ -40,7 +40,7 @@ export async function askMajorityOrLeader(
 }
 
 /** Returns the first result. */
-export async function askInTurn(
+export async function askInOrder(
   nodes: NodeClient,
   target: Target,
   { query, members, consistency, bounds = {}, once = false }: NodeQuery,
@@ -83,7 +83,7 @@ export async function askNearest(
 ): Promise<NodeAnswer> {
   const deadline = new Deadline(target.timeoutMs);
   try {
-    return await askInTurn(nodes, target, { query, consistency: "stale", bounds, once: true });
+    return await askInOrder(nodes, target, { query, consistency: "stale", bounds, once: true });
   } catch (error) {
     // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
     const timeoutMs = deadline.remainingMs;

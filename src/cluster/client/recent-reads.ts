@@ -36,14 +36,14 @@ export interface RecentQuery {
 const frequent = { misses: 8, withinMs: 3000 };
 /** A hit after this share of the maximum age renews its entry in the background. */
 const renewalShare = 0.75;
-const maxTurnWaitMs = 500;
+const maxSlotWaitMs = 500;
 const maxGroups = 1000;
 
 /** The reads of one group that the cache could not serve. */
 class Misses {
   readonly waiters = new Waiters();
   private timesMs: readonly number[] = [];
-  private turn: { readonly name: string; readonly untilMs: number } | undefined;
+  private slot: { readonly name: string; readonly untilMs: number } | undefined;
 
   get areFrequent(): boolean {
     return Date.now() - (this.timesMs.at(-frequent.misses) ?? -Infinity) < frequent.withinMs;
@@ -51,19 +51,19 @@ class Misses {
 
   /** The name of the read that is asking the majority. The platform may drop its request, so it counts for a limited time. */
   get running(): string | undefined {
-    return this.turn !== undefined && Date.now() < this.turn.untilMs ? this.turn.name : undefined;
+    return this.slot !== undefined && Date.now() < this.slot.untilMs ? this.slot.name : undefined;
   }
 
   count(): void {
     this.timesMs = [...this.timesMs, Date.now()].slice(-frequent.misses);
   }
 
-  async inTurn<Result>(name: string, work: () => Promise<Result>): Promise<Result> {
-    const own = (this.turn = { name, untilMs: Date.now() + firstDiscoveryMs });
+  async oneAtATime<Result>(name: string, work: () => Promise<Result>): Promise<Result> {
+    const own = (this.slot = { name, untilMs: Date.now() + firstDiscoveryMs });
     try {
       return await work();
     } finally {
-      if (this.turn === own) this.turn = undefined;
+      if (this.slot === own) this.slot = undefined;
       this.waiters.wake();
     }
   }
@@ -112,7 +112,7 @@ export class RecentReads {
   private async miss(target: Target, name: string, read: RecentQuery): Promise<NodeAnswer> {
     const misses = this.missesOf(target);
     const left = countdown(target);
-    const patience = new Deadline(Math.min(maxTurnWaitMs, target.timeoutMs / 4, read.maxStalenessMs));
+    const patience = new Deadline(Math.min(maxSlotWaitMs, target.timeoutMs / 4, read.maxStalenessMs));
     if (misses.running !== name) misses.count();
     const isRare = (): boolean => read.isShort && !misses.areFrequent;
     while (isRare() && misses.running !== undefined && patience.remainingMs > 0) {
@@ -137,7 +137,7 @@ export class RecentReads {
     if (asksMajority) {
       const sentAtMs = Date.now();
       const ask = () => new QuorumRead(this.nodes, within(target, Math.ceil(target.timeoutMs / 2))).run(read.query);
-      const answer = await this.missesOf(target).inTurn(name, ask);
+      const answer = await this.missesOf(target).oneAtATime(name, ask);
       if (answer !== undefined && reachesBookmark(answer, read)) {
         this.cache.set(name, answer, sentAtMs);
         return answer;

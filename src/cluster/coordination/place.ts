@@ -15,7 +15,7 @@ import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
 import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome } from "../store/store.ts";
 import { enterWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
-import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";
+import { isRankOf, untilAdmitted, untilFirst } from "./admission.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import { type QueueMoment, type QueuePosition, type Waiter, waiterOf } from "./waiter.ts";
 
@@ -79,7 +79,7 @@ export interface OwnWait {
   readonly entered: QueuePosition;
 }
 
-type Turn = QueuePosition & { readonly isFresh?: boolean };
+type WaitOutcome = QueuePosition & { readonly isFresh?: boolean };
 
 /** A client whose connection has broken has this long to take its place again, and so to keep its position. */
 const reconnectMs = 1000;
@@ -158,13 +158,15 @@ export class Place {
       slot = enterWatch(queue.store.target, queue.span);
       queue.store.target.memory?.leaveRequests?.();
       const ends = AbortSignal.any([over.signal, signal, ...(own ? [own.ended] : [])]);
-      const turn: Turn | undefined = await this.turnOf(waiter, waitMs, own?.lease, ends).catch((error: unknown) => {
-        if (!(error instanceof WaitTimeout) && !signal.aborted) throw error;
-        return this.lastLook(waiter, own);
-      });
+      const outcome: WaitOutcome | undefined = await this.awaitOutcome(waiter, waitMs, own?.lease, ends).catch(
+        (error: unknown) => {
+          if (!(error instanceof WaitTimeout) && !signal.aborted) throw error;
+          return this.lastLook(waiter, own);
+        },
+      );
       // A new holder must have the whole TTL of the request's lease.
-      const hasEnded = this.isAdmitted(turn) && turn?.isFresh !== true && (await own?.lease.renew()) === false;
-      queuePosition = hasEnded ? undefined : turn;
+      const hasEnded = this.isAdmitted(outcome) && outcome?.isFresh !== true && (await own?.lease.renew()) === false;
+      queuePosition = hasEnded ? undefined : outcome;
       return queuePosition;
     } finally {
       clearTimeout(timer);
@@ -192,18 +194,18 @@ export class Place {
     return queuePosition?.waiter !== undefined && queuePosition.ahead < this.request.slots;
   }
 
-  private async turnOf(
+  private async awaitOutcome(
     waiter: Waiter,
     waitMs: number,
     own: OwnLease | undefined,
     signal: AbortSignal,
-  ): Promise<Turn | undefined> {
+  ): Promise<WaitOutcome | undefined> {
     const { queue, slots } = this.request;
     const patient = queue.withTimeout(Math.max(queue.store.target.timeoutMs, waitMs));
-    const turn = await (slots === 1
+    const outcome = await (slots === 1
       ? untilFirst(patient, waiter, own, signal)
       : untilAdmitted(patient, waiter, slots, signal));
-    return turn && { ahead: 0, ...turn, waiter };
+    return outcome && { ahead: 0, ...outcome, waiter };
   }
 
   /** The place may have been admitted just before the wait ended. */

@@ -17,7 +17,7 @@ import { probeNominee } from "./health/nominee-probe.ts";
 import { isOneTooMany, shareOfSearch } from "./inquiries.ts";
 import { type AskMonitor, RequestLog } from "./request-log.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
-import { Turns } from "./transport/call-window.ts";
+import { RetrySlots } from "./transport/call-window.ts";
 import { ageOf, Backlog, callerOf, mayBeBlocked } from "./transport/caller.ts";
 import {
   type CallResult,
@@ -54,7 +54,7 @@ const maxGroups = 10_000;
 const maxLoggedErrors = 100;
 /** Leaves a request two of its six calls. */
 const maxMeasured = 4;
-const turnPollMs = 50;
+const slotPollMs = 50;
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -62,7 +62,7 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 });
 
 export class NodeClient {
-  readonly turns = new Turns();
+  readonly retrySlots = new RetrySlots();
   readonly backlog = new Backlog();
   readonly log: RequestLog;
   private readonly askMonitor: AskMonitor | undefined;
@@ -198,22 +198,22 @@ export class NodeClient {
   }
 
   call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
-    const takesTurns = call.path === internalPath.status && mayBeBlocked(call);
-    return takesTurns ? this.askInTurn(member, call) : this.callNow(member, call);
+    const isSerialized = call.path === internalPath.status && mayBeBlocked(call);
+    return isSerialized ? this.askOneAtATime(member, call) : this.callNow(member, call);
   }
 
   /**
    * The calls of one request search, report and check at the same time. If each asked a node that hangs, two such nodes would
    * take all six calls. So a node that is in doubt gets one such call at a time. That call may end with its request, so it counts for a second.
    */
-  private async askInTurn(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+  private async askOneAtATime(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const view = this.view(call);
     const node = view.node(member.id);
     const deadline = new Deadline(call.timeoutMs);
     const isTaken = (): boolean => ageOf(node.openStatus?.sinceMs ?? -Infinity) < promptMs && view.doubts(member.id);
     let { timeoutMs } = call;
     while (isTaken()) {
-      await pause(Math.min(turnPollMs, timeoutMs));
+      await pause(Math.min(slotPollMs, timeoutMs));
       timeoutMs = deadline.remainingMs;
       if (timeoutMs <= 0) return timedOut;
     }

@@ -57,7 +57,7 @@ export interface Route<Result extends Served> {
 }
 
 /** Of a crowd that waits for the search of another request, one in this time checks whether that still runs. */
-const crowdTurnMs = 20;
+const crowdSlotMs = 20;
 
 const callNames: Readonly<Partial<Record<LeaderCall["path"], RequestLine["call"]>>> = {
   [internalPath.query]: "read",
@@ -181,7 +181,7 @@ export class RetryLoop {
     if (reason === "response") return await this.view.searches.wait(this.target, maxSilenceMs);
     if (reason === "window") {
       this.explain({ failure: "overloaded", reason: overloadError.message });
-      await pause(Math.max(0, Math.min(this.nodes.turns.nextMs(), this.remainingMs)));
+      await pause(Math.max(0, Math.min(this.nodes.retrySlots.nextMs(), this.remainingMs)));
     }
     this.backoff ??= new Backoff(firstBackoffMs, backoffLimitMs(0));
     const waitMs = this.backoff.nextMs(backoffLimitMs(this.passedMs));
@@ -191,8 +191,8 @@ export class RetryLoop {
 
   private async awaitSearch(minMs: number): Promise<void> {
     const { searches, finding: before } = this.view;
-    const turnMs = Math.min(searches.size * crowdTurnMs, maxDiscoveryMs, this.remainingMs - minMs);
-    await (callerOf(this.target).sharesCalls ? searches.wait(this.target, Math.max(minMs, turnMs)) : pause(minMs));
+    const slotMs = Math.min(searches.size * crowdSlotMs, maxDiscoveryMs, this.remainingMs - minMs);
+    await (callerOf(this.target).sharesCalls ? searches.wait(this.target, Math.max(minMs, slotMs)) : pause(minMs));
     const { finding } = this.view;
     // That discovery may have begun before this request, and the group may have been created again in between.
     if (finding !== before && finding?.failure !== "group_deleted") this.explain(finding);

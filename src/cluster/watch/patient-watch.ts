@@ -35,9 +35,9 @@ export class PatientWatch {
   }
 
   /** As `StoreWatch.next`. */
-  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+  async next(takeSlot?: () => Promise<void>): Promise<SeenMessage | undefined> {
     for (;;) {
-      const message = await this.watch.next(takeTurn);
+      const message = await this.watch.next(takeSlot);
       const from = message?.type === "canceled" && message.reason === "slow" ? this.point : undefined;
       if (from === undefined) return message;
       void this.watch.close();

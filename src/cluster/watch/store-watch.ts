@@ -164,13 +164,13 @@ export class StoreWatch {
    * `ApiError` if no node serves the watch for too long. A large message waits at its node until the isolate has memory for
    * it, and counts until it is returned.
    *
-   * @param takeTurn what a large message waits for before that
+   * @param takeSlot what a large message waits for before that
    */
-  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+  async next(takeSlot?: () => Promise<void>): Promise<SeenMessage | undefined> {
     let share: Share | undefined;
     try {
       return await this.read(async (bytes, signal) => {
-        await takeTurn?.();
+        await takeSlot?.();
         await reserve((share ??= isolate.memory().share("events")), answerCopies * bytes, signal);
       });
     } finally {

@@ -125,14 +125,14 @@ export class WatchFeed {
   /**
    * Returns the member's next message, undefined after the last, or "left" if it is not a member any more.
    *
-   * @param takeTurn what the member waits for while the copies of the others fill the memory
+   * @param takeSlot what the member waits for while the copies of the others fill the memory
    */
-  async next(member: FeedMember, takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined | "left"> {
+  async next(member: FeedMember, takeSlot?: () => Promise<void>): Promise<SeenMessage | undefined | "left"> {
     this.countCopy(member, 0);
     while (this.has(member)) {
       if (this.isReady(member)) {
         const bytes = this.copiedBytes + copyBytes * (this.waiting.get(member)?.count ?? 0);
-        if (bytes > this.limit(maxLagBytes)) await takeTurn?.();
+        if (bytes > this.limit(maxLagBytes)) await takeSlot?.();
         return this.has(member) ? this.take(member) : "left";
       }
       if (this.ending !== null) {

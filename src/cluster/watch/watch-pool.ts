@@ -32,7 +32,7 @@ export interface PooledWatch {
   readonly revision: number;
   readonly position: Position;
   /** As `StoreWatch.next`. */
-  next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined>;
+  next(takeSlot?: () => Promise<void>): Promise<SeenMessage | undefined>;
   /** As `lastEventUpTo`, but it may also return `last` if the watch has a later event. `first` is the first unread revision. */
   lastEventUpTo(revisions: readonly [first: number, last: number], round: SearchRound): Promise<number>;
   close(): void;
@@ -119,7 +119,7 @@ export class WatchPool {
       get position() {
         return watch.position;
       },
-      next: (takeTurn) => watch.next(takeTurn),
+      next: (takeSlot) => watch.next(takeSlot),
       lastEventUpTo: (revisions, round) => this.search(options, revisions, round),
       close: () => {
         release();
@@ -209,16 +209,16 @@ class SharedWatch implements PooledWatch {
     return (this.own ?? this.use.feed).position;
   }
 
-  async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
+  async next(takeSlot?: () => Promise<void>): Promise<SeenMessage | undefined> {
     const { feed } = this.use;
-    const shared = await feed.next(this.member, takeTurn);
+    const shared = await feed.next(this.member, takeSlot);
     if (shared !== "left") return shared;
     if (this.own === null && !this.isClosed) await this.pool.catchUpSlots.take(this);
     if (this.isClosed) return undefined;
     const own = this.own ?? (await this.openOwn());
     // It will never join again, and others would wait for that.
     if (feed.isOver) this.pool.catchUpSlots.leave(this);
-    const message = await own.next(takeTurn);
+    const message = await own.next(takeSlot);
     const { point } = own;
     if (message?.type === "events") this.member.lastRevision = message.events.at(-1)?.item.modRevision ?? 0;
     if (message === undefined || message.type === "canceled" || point?.events !== 0) return message;

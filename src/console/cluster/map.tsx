@@ -58,9 +58,13 @@ function place(nodes: readonly NodeState[]): Placed[] {
     if (region === undefined) continue;
     const [x, y] = pointOf(region);
     let at = { node, x, y };
-    for (let turn = 0; placed.some((other) => Math.hypot(other.x - at.x, other.y - at.y) < minDistance); turn += 1) {
-      const radius = minDistance * (1 + Math.floor(turn / 8));
-      const angle = (turn % 8) * (Math.PI / 4) + Math.PI / 2;
+    for (
+      let attempt = 0;
+      placed.some((other) => Math.hypot(other.x - at.x, other.y - at.y) < minDistance);
+      attempt += 1
+    ) {
+      const radius = minDistance * (1 + Math.floor(attempt / 8));
+      const angle = (attempt % 8) * (Math.PI / 4) + Math.PI / 2;
       at = { node, x: x + radius * Math.cos(angle), y: y + radius * Math.sin(angle) };
     }
     placed.push(at);

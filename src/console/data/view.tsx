@@ -27,8 +27,8 @@ export function DataView({ session: own, route }: { readonly session: Session; r
   const hasOutage = useOutage(own, parameters.toString());
   const session = useMemo(() => (hasOutage ? own.stale() : own), [own, hasOutage]);
   const [isAdding, setAdding] = useState(false);
-  const [turn, setTurn] = useState(0);
-  const changed = (): void => setTurn((before) => before + 1);
+  const [reloads, setReloads] = useState(0);
+  const changed = (): void => setReloads((before) => before + 1);
   const [deleted, setDeleted] = useState<(PastFolder & { readonly group: string }) | null>(null);
   const [outcome, setOutcome] = useState<{ readonly prefix: string; readonly text: string } | null>(null);
   const returned = (text: string): void => {
@@ -48,7 +48,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
       reverse: (to.reverse ?? reverse) ? "1" : "",
     });
   };
-  const listing = `${session.group} ${prefix} ${contains} ${revision} ${reverse} ${turn} ${hasOutage}`;
+  const listing = `${session.group} ${prefix} ${contains} ${revision} ${reverse} ${reloads} ${hasOutage}`;
   useKeyFocus(name, (key) => link({ key }));
   return (
     <>

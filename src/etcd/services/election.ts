@@ -21,7 +21,7 @@ import type { Send } from "../method.ts";
 import { keyValueOf } from "../operations.ts";
 import type { Received, Sent } from "../schema.ts";
 import { StatusError } from "../status.ts";
-import { takeTurn } from "./lock.ts";
+import { awaitAdmission } from "./lock.ts";
 
 interface HeaderResponse {
   readonly header: ResponseHeader;
@@ -34,7 +34,7 @@ export async function campaign(
   call: Call,
   request: Received<typeof campaignRequest>,
 ): Promise<Sent<typeof campaignResponse>> {
-  const { waiter, ...acquired } = await takeTurn(call, request, request.value);
+  const { waiter, ...acquired } = await awaitAdmission(call, request, request.value);
   const { key, token, lease } = waiter;
   return { header: header(call, acquired), leader: { name: request.name, key, rev: token, lease } };
 }

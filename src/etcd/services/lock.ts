@@ -17,7 +17,7 @@ const forEverMs = 2 ** 31 - 1;
 
 /** Resolves when the caller holds the lock. The response contains its key. */
 export async function lock(call: Call, request: Received<typeof lockRequest>): Promise<Sent<typeof lockResponse>> {
-  const { waiter, ...acquired } = await takeTurn(call, request, new Uint8Array(0));
+  const { waiter, ...acquired } = await awaitAdmission(call, request, new Uint8Array(0));
   return { header: header(call, acquired), key: waiter.key };
 }
 
@@ -34,7 +34,7 @@ export async function unlock(
 }
 
 /** Waits until the caller is first in the queue for a name. */
-export async function takeTurn(
+export async function awaitAdmission(
   call: Call,
   { name, lease }: { readonly name: Uint8Array; readonly lease: bigint },
   value: Uint8Array,

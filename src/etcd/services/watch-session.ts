@@ -17,7 +17,7 @@ import { toCount, keyValueOf } from "../operations.ts";
 import type { Sent } from "../schema.ts";
 import { WatchOutput } from "./watch-output.ts";
 import { ProgressRound } from "./watch-progress.ts";
-import { WatchTurns } from "./watch-turns.ts";
+import { WatchSlots } from "./watch-slots.ts";
 
 const maxWatches = 10_000;
 /** The heap of an open watch without its keys. */
@@ -97,7 +97,7 @@ export class WatchSession {
   private aheadBytes = 0;
   /** Open watches whose `created` has not been sent. */
   private readonly unannounced = new Set<PooledWatch>();
-  private readonly turns = new WatchTurns();
+  private readonly slots = new WatchSlots();
   /** The responses to the latest requests, in their order. */
   private readonly answers: Promise<void>[] = [];
   /** The newest revision and position that any watch has reported. */
@@ -344,7 +344,7 @@ export class WatchSession {
 
   private async follow(watcher: Watcher): Promise<void> {
     try {
-      while (this.has(watcher)) await this.passNext(watcher).finally(() => this.turns.end(watcher));
+      while (this.has(watcher)) await this.passNext(watcher).finally(() => this.slots.end(watcher));
     } finally {
       watcher.bufferShare.release();
     }
@@ -354,7 +354,7 @@ export class WatchSession {
   private async passNext(watcher: Watcher): Promise<void> {
     // The watches that have the turns may be waiting for the last fragment of this one.
     const message = await watcher.watch.next(
-      this.output.isOpenFor(watcher) ? undefined : () => this.turns.take(watcher),
+      this.output.isOpenFor(watcher) ? undefined : () => this.slots.take(watcher),
     );
     // The watch was canceled or the client has disconnected.
     if (!this.has(watcher)) return;

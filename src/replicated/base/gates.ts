@@ -33,7 +33,7 @@ export interface Gates {
    *
    * @param kind `posted` for the event of a socket, which also waits while a commit is under way
    */
-  turn(kind?: "posted"): Promise<void>;
+  nextSegment(kind?: "posted"): Promise<void>;
   /** A timer, a call or a connection is pending until the returned function is called. Throws to refuse it. */
   busy(): () => void;
 }

@@ -30,7 +30,7 @@ export interface CommandContext {
    */
   run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: Retry): void;
   /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
-  inTurn(work: () => void): void;
+  afterMethods(work: () => void): void;
 }
 
 /**

@@ -14,7 +14,7 @@ import {
   interrupted,
   isInterrupted,
   patienceHeader,
-  turnMethod,
+  segmentMethod,
 } from "../codec/claim.ts";
 import { patienceOf, stoppedResponding, write } from "./object-calls.ts";
 
@@ -41,7 +41,7 @@ export async function finalResult(target: Target, first: CallResult, signal?: Ab
     .catch(() => null);
   if (result !== null && !isInterrupted(result)) return result;
   signal?.throwIfAborted();
-  const stored = await write(target, { method: turnMethod, args: [], id: claim.id, keptMs: 0 }).catch(() => null);
+  const stored = await write(target, { method: segmentMethod, args: [], id: claim.id, keptMs: 0 }).catch(() => null);
   if (stored?.kind === "returned" && stored.value instanceof Uint8Array) return decodeResult(stored.value);
   return result ?? { kind: "threw", error: interrupted() };
 }

@@ -16,7 +16,7 @@ export const encodingHeader = "x-replicated-encoding";
  * A call that runs no code, and only takes the waiting turns into the log. With the id of a claim, it returns the encoded result that
  * the last turn has stored under that id, if there is one. No class can have a method of this name.
  */
-export const turnMethod = "#turn";
+export const segmentMethod = "#turn";
 
 /**
  * The only RPC method of a node. It takes the names of claims, and either receives the references that a caller lends to one call, or

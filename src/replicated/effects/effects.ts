@@ -175,7 +175,7 @@ export class Effects implements Part, EffectQueue {
       )
       .toArray();
     for (const { target, tries, is_paused: isPaused } of due) {
-      command.inTurn(() => {
+      command.afterMethods(() => {
         if (command.isFull) return;
         const first = isPaused === 0 ? this.next(target, 0) : null;
         if (first !== null && command.timeMs >= first.endsMs) this.giveUp(first, "there was no answer", command);
@@ -190,7 +190,7 @@ export class Effects implements Part, EffectQueue {
     if (isHalfRestored(this.sql)) return;
     for (const { target, number, id, kind, value: encoded } of decodeAttempts(reader)) {
       const value = decodeValue(encoded);
-      command.inTurn(() => {
+      command.afterMethods(() => {
         // The leader makes the others again, with the same ids.
         if (command.isFull) return;
         // A result must not pass an earlier one that was left out.

@@ -248,7 +248,7 @@ export class Schedules implements Part {
       deleteRetry();
       this.postpone(row, command);
     });
-    if (isLast) command.inTurn(deleteRetry);
+    if (isLast) command.afterMethods(deleteRetry);
   }
 
   /** Puts the schedule back, for as long as it takes. */

@@ -4,7 +4,7 @@ import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "../base/replicated-class.ts";
 import type { Schedules } from "../effects/schedules.ts";
 import type { KeyRange, StoredValues } from "../tables/stored-values.ts";
-import { inTurn } from "../sandbox/turns.ts";
+import { inSection } from "../sandbox/sections.ts";
 
 export interface StorageScope extends Pick<
   Scope,
@@ -117,7 +117,7 @@ async function transact(
   committed: () => void,
 ): Promise<unknown> {
   present().promised();
-  return await inTurn(present(), async () => {
+  return await inSection(present(), async () => {
     const [transaction, end] = [transactionOf(sql, present, present().begin()), present().commits?.beginTransaction()];
     try {
       return await work(transaction);

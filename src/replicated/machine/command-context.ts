@@ -106,7 +106,7 @@ export class Context implements CommandContext {
     else runner.now(steps);
   }
 
-  inTurn(work: () => void): void {
+  afterMethods(work: () => void): void {
     if (this.postponed.length === 0) work();
     else this.postponed.push(this.stepsWith(work));
   }

@@ -14,7 +14,7 @@ import { openRun } from "../sandbox/lost-run.ts";
 import { CommitPoints, type Point } from "./commit-points.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import { RunTimers } from "../sandbox/run-timers.ts";
-import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "../sandbox/turns.ts";
+import { dropSections, finishSections, refuseWaitingSections, startNested } from "../sandbox/sections.ts";
 import { UnawaitedWork } from "../sandbox/unawaited-work.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -202,10 +202,10 @@ export class Run {
 
   private *finishWork(): Steps<void> {
     if (!this.host.runner.canAwait) return;
-    if (this.promises > 0) yield* finishTurns(this.scope, this.progress);
+    if (this.promises > 0) yield* finishSections(this.scope, this.progress);
     if (this.hasAwaited) yield* this.unawaited.settle(this.progress);
     if (this.ownsWork || this.hasAwaited) yield* this.linger();
-    if (this.promises > 0) refuseWaitingTurns(this.scope);
+    if (this.promises > 0) refuseWaitingSections(this.scope);
   }
 
   /** Runs the transactions and locks that a class that may wait has requested. Its code can resume unseen at any event, so the scope stays. */
@@ -305,12 +305,12 @@ export class Run {
     this.refusal ??= this.unawaited.refusal ?? (this.ending === "abandoned" || isRefusedSql ? (error as Error) : null);
     const { canAwait } = this.host.runner;
     // An error often leaves work behind, as in `Promise.all`. It goes on until the next event, and is undone with the call.
-    if (canAwait && this.ending === "failed") yield* finishTurns(this.scope, this.progress);
+    if (canAwait && this.ending === "failed") yield* finishSections(this.scope, this.progress);
     const hasCalled = sql.deferred.length > 0;
     if (canAwait) {
       this.context.state = this.ending;
       runAs(this.context, () => dropCalls(sql.deferred));
-      dropTurns(this.scope);
+      dropSections(this.scope);
       yield* this.linger();
     }
     this.hasWritten = this.host.capture.mark !== markBefore;

@@ -56,16 +56,16 @@ function isOfBytes(stream: ReadableStream): boolean {
 /** Returns a function that runs code of the present instance in a turn. Its result or error waits for the commit. */
 export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   const [instance, inContext] = [presentInstance(), keepContext()];
-  const inTurn: Entry = async (work) => {
+  const inSegment: Entry = async (work) => {
     calledBack();
-    await gates.turn();
+    await gates.nextSegment();
     try {
       return await work();
     } finally {
       await whenReleased(gates, () => undefined);
     }
   };
-  return (work) => unlessDropped(instance, () => inContext(() => inTurn(work)));
+  return (work) => unlessDropped(instance, () => inContext(() => inSegment(work)));
 }
 
 /** The end and the errors wait for the commit. A chunk does not, because RPC confirms a write to the writer before it arrives. */

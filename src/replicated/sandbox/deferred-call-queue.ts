@@ -29,15 +29,15 @@ export class LeftCalls implements CallQueue {
       throw new RangeError("The calls that earlier methods have left fill the memory, so this one was not made.");
     }
     this.share.holdBeyond(0, this.share.bytes + bytes);
-    return this.inTurn(work).finally(() => this.share.holdBeyond(0, this.share.bytes - bytes));
+    return this.inOrder(work).finally(() => this.share.holdBeyond(0, this.share.bytes - bytes));
   }
 
   call(work: () => Promise<void>): Promise<void> {
-    return this.inTurn(() => this.budget.run("", work));
+    return this.inOrder(() => this.budget.run("", work));
   }
 
   /** More than `maxEffects` would spend their timeouts in the budget's queue, and leave no slot for the node's own commands. */
-  private inTurn<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
+  private inOrder<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
     return new Promise((resolve) => {
       this.waiting.push({ start: () => resolve(this.occupy(work)), sinceMs: Date.now() });
       this.startWaiting();

@@ -31,7 +31,7 @@ export function startTimer(
   };
   const fire = async (given: unknown[]): Promise<void> => {
     isDue = true;
-    await gates.turn();
+    await gates.nextSegment();
     if (isCanceled) return;
     isDue = false;
     if (name !== "setInterval") release();

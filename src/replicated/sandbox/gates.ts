@@ -29,7 +29,7 @@ export async function arrive<Value>(gates: Gates, promise: PromiseLike<Value>): 
   try {
     return await promise;
   } finally {
-    await gates.turn();
+    await gates.nextSegment();
     end();
   }
 }

@@ -71,7 +71,7 @@ export class RunTimers {
       .then(yielded);
     const fireNow = (): unknown => timer.isCanceled || fire();
     // If its transaction has ended meanwhile, the writes of the callback must not be undone with that.
-    void this.last.then(() => (gates?.mayWait === true ? gates.turn().then(fireNow) : fireNow()));
+    void this.last.then(() => (gates?.mayWait === true ? gates.nextSegment().then(fireNow) : fireNow()));
     return timer;
   }
 }

@@ -25,7 +25,7 @@ export function tieToInstance(gates: Gates, socket: WebSocket): void {
   if (hasEnded) restart();
   else cleanups.add(restart);
   const ended = async (): Promise<void> => {
-    await gates.turn("posted");
+    await gates.nextSegment("posted");
     gated.ended();
     cleanups.delete(restart);
     endWait();
@@ -47,7 +47,7 @@ export function tieToInstance(gates: Gates, socket: WebSocket): void {
 function gateHandler(gates: Gates, socket: WebSocket, name: string): void {
   let handler: unknown;
   const set = (next: unknown): void => {
-    handler = typeof next === "function" ? inTurn(gates, socket, next as Listener) : next;
+    handler = typeof next === "function" ? inSegment(gates, socket, next as Listener) : next;
     if (name in WebSocket.prototype) Reflect.set(WebSocket.prototype, name, handler, socket);
   };
   set(Reflect.get(socket, name));
@@ -58,7 +58,7 @@ export const addListener: Interceptor = (real, [type, listener, ...rest], socket
   const gates = presentGates();
   if (gates === undefined || Object(listener) !== listener) return real(type, listener, ...rest);
   const known = listeners.get(socket) ?? new WeakMap<Listener, Listener>();
-  const gated = known.get(listener as Listener) ?? inTurn(gates, socket, listener as Listener);
+  const gated = known.get(listener as Listener) ?? inSegment(gates, socket, listener as Listener);
   listeners.set(socket, known.set(listener as Listener, gated));
   return real(type, gated, ...rest);
 };
@@ -66,10 +66,10 @@ export const addListener: Interceptor = (real, [type, listener, ...rest], socket
 export const removeListener: Interceptor = (real, [type, listener, ...rest], socket: WebSocket) =>
   real(type, listeners.get(socket)?.get(listener as Listener) ?? listener, ...rest);
 
-function inTurn(gates: Gates, socket: WebSocket, listener: Listener): Listener {
+function inSegment(gates: Gates, socket: WebSocket, listener: Listener): Listener {
   const inContext = keepContext();
   const notify = async (take: () => Event | undefined): Promise<void> => {
-    await gates.turn("posted");
+    await gates.nextSegment("posted");
     const event = take();
     if (event === undefined) return;
     if (event.type === "close") accepted.get(socket)?.ended();

@@ -8,7 +8,7 @@
 import { mayWrite } from "../../settings/format.ts";
 import { holdPipe, holdSocket, holdWriter, noteOwnStream, noteTransform } from "./connections.ts";
 import { holdBackRpc, presentOutput } from "./deferred-calls.ts";
-import { endInTurn, fromPresentCode } from "./gated-calls.ts";
+import { endInSegment, fromPresentCode } from "./gated-calls.ts";
 import { startTimer } from "./gated-timers.ts";
 import { presentGates, whenReleased } from "./gates.ts";
 import { holdFetch } from "./global-fetch.ts";
@@ -37,7 +37,7 @@ function commonWays(): Way[] {
   return [
     [globalThis, ["fetch"], holdFetch()],
     [globalThis, ["setInterval"], (real, args) => startTimer("setInterval", real, args)],
-    [Reflect.get(globalThis, "scheduler") as object | undefined, ["wait"], endInTurn],
+    [Reflect.get(globalThis, "scheduler") as object | undefined, ["wait"], endInSegment],
   ];
 }
 

@@ -23,7 +23,7 @@ type Name = keyof typeof defaults;
 export type LastingPragmas = { [Kept in Exclude<Name, "defer_foreign_keys">]?: boolean };
 
 /** What each use of the storage in a lazy turn leaves to the next one. */
-export interface TurnPragmas {
+export interface SegmentPragmas {
   readonly values: Readonly<typeof defaults>;
   readonly isUncommitted: boolean;
 }
@@ -75,11 +75,11 @@ export class ClassPragmas {
     }
   }
 
-  suspend(): TurnPragmas {
+  suspend(): SegmentPragmas {
     return { values: { ...this.values }, isUncommitted: this.isUncommitted };
   }
 
-  resume({ values, isUncommitted }: TurnPragmas): void {
+  resume({ values, isUncommitted }: SegmentPragmas): void {
     this.setAll(values);
     this.isUncommitted = isUncommitted;
   }

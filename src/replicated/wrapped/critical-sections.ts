@@ -39,8 +39,8 @@ export interface SectionHost {
 /** See `Life`. */
 interface SectionLife {
   refuse(error: Error): void;
-  turn(kind: "rest"): Promise<void>;
-  ensureTurn(): void;
+  nextSegment(kind: "rest"): Promise<void>;
+  ensureSegment(): void;
 }
 
 class Section {
@@ -79,7 +79,7 @@ class Transaction extends Section {
 const presentTransaction = asyncStorage<Transaction>();
 const presentLock = asyncStorage<Lock>();
 /** Each takes several events, in which Raft's messages wait. A plain object commits after each, so a turn can end between two of them. */
-const maxInTurn = 100;
+const maxInSegment = 100;
 const outlasted =
   "storage.transaction() can only await the storage. Await anything else before or after it. " +
   "With durable-raft, an open transaction keeps out the messages of other nodes.";
@@ -88,7 +88,7 @@ const usedAfterRollback =
 
 export class CriticalSections {
   /** Whether the last turn had too many, so that the others follow after a pause. */
-  awaitsTurn = false;
+  awaitsSegment = false;
   /** The outermost is the first. */
   private readonly open: Section[] = [];
   /** Those that belong to no other, and have not begun. */
@@ -111,7 +111,7 @@ export class CriticalSections {
 
   /** Whether `steps` has something to do. */
   get areWaiting(): boolean {
-    return !this.awaitsTurn && (this.ready.length > 0 || this.endedLock !== undefined);
+    return !this.awaitsSegment && (this.ready.length > 0 || this.endedLock !== undefined);
   }
 
   /** The transaction from which the present code follows. */
@@ -152,13 +152,13 @@ export class CriticalSections {
     const [lock, innermost] = [new Lock(), this.open.at(-1)];
     lock.outer = this.presentLock;
     this.queueOf(innermost instanceof Transaction ? innermost : lock.outer).push(lock);
-    this.life.ensureTurn();
+    this.life.ensureSegment();
     await lock.begun.promise;
     try {
       return await (presentLock?.run(lock, work) ?? work());
     } finally {
       lock.hasEnded = true;
-      this.life.ensureTurn();
+      this.life.ensureSegment();
       await lock.closed.promise;
     }
   }
@@ -166,9 +166,9 @@ export class CriticalSections {
   /** Runs the waiting sections, with all that their code requests, until a lock waits. Call it when no code of the class is at work. */
   *steps(host: SectionHost): Steps<void> {
     for (let count = 0; this.areWaiting;) {
-      if (count === maxInTurn && this.ready.length > 0 && this.transactions.length === 0) {
-        this.awaitsTurn = true;
-        return void this.life.turn("rest").then(() => (this.awaitsTurn = false));
+      if (count === maxInSegment && this.ready.length > 0 && this.transactions.length === 0) {
+        this.awaitsSegment = true;
+        return void this.life.nextSegment("rest").then(() => (this.awaitsSegment = false));
       }
       const next = this.ready.shift();
       if (next !== undefined) count += 1;

@@ -51,7 +51,7 @@ export class OpenFetch {
   private left(part: "head" | "body"): void {
     if (this.awaited !== part) return;
     const abort = (): void => this.client.abort(new DOMException("The client has disconnected", "AbortError"));
-    runAs(this.run, () => void this.life.turn().then(abort));
+    runAs(this.run, () => void this.life.nextSegment().then(abort));
   }
 }
 

@@ -20,10 +20,10 @@ const listedAtOnce = 64;
 
 /** @param storage works only within a turn */
 export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
-  const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inTurn(work, keys);
+  const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inSegment(work, keys);
   /** Returns the life of code that has resumed unseen. */
   const unseen = (): Life | undefined => (access().scope === null ? access().life : undefined);
-  const inTurns = (method: Method): Method => {
+  const inSegments = (method: Method): Method => {
     return (...args) => use(() => method(...args));
   };
   const byKeys = (method: Method): Method => {
@@ -72,10 +72,10 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   };
   const promises = ["list", "getAlarm", "setAlarm", "deleteAlarm"];
   return {
-    ...wrapped(storage, promises, (method) => promising(inTurns(method))),
+    ...wrapped(storage, promises, (method) => promising(inSegments(method))),
     ...wrapped(storage, ["get", "delete"], (method) => promising(byKeys(method))),
     ...wrapped(storage, ["put"], (method) => promising(queued(method))),
-    ...wrapped(storage, ["transactionSync"], inTurns),
+    ...wrapped(storage, ["transactionSync"], inSegments),
     sql: Object.defineProperties(
       {},
       { ...Object.getOwnPropertyDescriptors(storage.sql), exec: field(exec), Cursor: { get: () => ReadCursor } },
@@ -92,7 +92,7 @@ async function transact({ sql }: GuardedStorage, access: Access, work: Method): 
   const { life } = access;
   if (life === undefined) return access.present();
   life.admit();
-  if (access.scope === null) life.ensureTurn();
+  if (access.scope === null) life.ensureSegment();
   else access.present();
   const present = (): StorageScope => {
     life.admit();
@@ -138,7 +138,7 @@ function queuedCursor(life: Life, exec: () => Cursor): Cursor {
   return new Proxy(noRows as unknown as Cursor, {
     get: (known, name): unknown => {
       if (name in known) return Reflect.get(known, name);
-      const real = cursor ?? life.inTurn(() => cursor as Cursor);
+      const real = cursor ?? life.inSegment(() => cursor as Cursor);
       const member: unknown = Reflect.get(real, name);
       return typeof member === "function" ? member.bind(real) : member;
     },

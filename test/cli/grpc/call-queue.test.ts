@@ -1,7 +1,7 @@
 /** Tests the order in which calls reach the store, in virtual time. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { CallQueue, maxActiveCalls, maxTurnMs } from "../../../src/cli/grpc/call-queue.ts";
+import { CallQueue, maxActiveCalls, maxSlotMs } from "../../../src/cli/grpc/call-queue.ts";
 
 const [busy, other] = [{}, {}];
 let queue: CallQueue;
@@ -47,7 +47,7 @@ test("a call that is canceled before its turn is never sent", async () => {
 test("calls without a response let others pass", async () => {
   burst(60_000);
   void call("next", 10);
-  await vi.advanceTimersByTimeAsync(maxTurnMs);
+  await vi.advanceTimersByTimeAsync(maxSlotMs);
   expect(sent).toContain("next");
 });
 

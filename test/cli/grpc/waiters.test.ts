@@ -1,7 +1,7 @@
 /** Tests bursts of Lock and Campaign, in virtual time. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { CallQueue, maxActiveCalls, maxTurnMs } from "../../../src/cli/grpc/call-queue.ts";
+import { CallQueue, maxActiveCalls, maxSlotMs } from "../../../src/cli/grpc/call-queue.ts";
 import { LeaderMonitor } from "../../../src/cli/grpc/leader-monitor.ts";
 import { grpcMethods } from "../../../src/cli/grpc/methods.ts";
 import { encodeMessage, type JsonMessage } from "../../../src/cli/grpc/transcode.ts";
@@ -68,18 +68,18 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
 
   test("needs no reads while there are free turns", async () => {
     await send(name, maxActiveCalls - 1);
-    await vi.advanceTimersByTimeAsync(10 * maxTurnMs);
+    await vi.advanceTimersByTimeAsync(10 * maxSlotMs);
     expect(sent.length).toBe(maxActiveCalls - 1);
   });
 
   test("that is canceled withdraws in turns, and only what it has sent", async () => {
     const cancel = await send(name, 3 * maxActiveCalls);
-    await vi.advanceTimersByTimeAsync(maxTurnMs);
+    await vi.advanceTimersByTimeAsync(maxSlotMs);
     sent = [];
     cancel();
     await vi.advanceTimersByTimeAsync(entryCheckMs);
     expect(sent.length).toBe(maxActiveCalls);
-    await vi.advanceTimersByTimeAsync(10 * maxTurnMs);
+    await vi.advanceTimersByTimeAsync(10 * maxSlotMs);
     expect(sent.map(({ path }) => path)).toEqual(Array(2 * maxActiveCalls).fill("v3/kv/range"));
   });
 
@@ -96,7 +96,7 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
     /** Returns a function that cancels the repetition. */
     async function repeat(queuedPuts = 0): Promise<() => void> {
       const cancel = await send(name, 1);
-      await vi.advanceTimersByTimeAsync(maxTurnMs);
+      await vi.advanceTimersByTimeAsync(maxSlotMs);
       await send("/Put", maxActiveCalls);
       cancel();
       await vi.advanceTimersByTimeAsync(0);
@@ -119,7 +119,7 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
       await vi.advanceTimersByTimeAsync(0);
       cancel();
       sent = [];
-      await vi.advanceTimersByTimeAsync(maxTurnMs);
+      await vi.advanceTimersByTimeAsync(maxSlotMs);
       expect(sent.map(({ path }) => path)).toEqual(["v3/kv/range"]);
     });
   });

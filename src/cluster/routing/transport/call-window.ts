@@ -11,7 +11,7 @@ const probeMs = 100;
 const callBytes = 8 * 1024;
 /** The calls to a node that gets no further ones count for so long. */
 const countedMs = 10_000;
-const turnMs = 1;
+const slotMs = 1;
 
 /**
  * A call that its caller has given up stays in the queue of a slow node, so the repetitions of a crowd would fill its memory. A
@@ -85,13 +85,13 @@ export class FirstCalls {
 }
 
 /** Spaces the requests that no node has admitted, because thousands of timers at once would keep the isolate busy. */
-export class Turns {
+export class RetrySlots {
   private lastAtMs = 0;
 
   /** How long the next one waits. */
   nextMs(): number {
     const nowMs = Date.now();
-    this.lastAtMs = Math.min(Math.max(this.lastAtMs, nowMs), nowMs + maxOpenRequests * turnMs) + turnMs;
+    this.lastAtMs = Math.min(Math.max(this.lastAtMs, nowMs), nowMs + maxOpenRequests * slotMs) + slotMs;
     return this.lastAtMs - nowMs;
   }
 }

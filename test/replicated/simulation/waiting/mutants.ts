@@ -12,7 +12,7 @@ import { promises } from "./history.ts";
 
 export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
   {
-    name: "the output gate opens before the writes of a later turn are committed",
+    name: "the output gate opens before the writes of a later segment are committed",
     breaks: promises.committed,
     withinSeeds: 10,
     install: () =>
@@ -23,13 +23,13 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
       }),
   },
   {
-    name: "a command takes half a turn, and leaves the rest to the next one",
+    name: "a command takes half a segment, and leaves the rest to the next one",
     breaks: promises.whole,
     withinSeeds: 10,
     install: () =>
       patchMethod(Journal.prototype, "drain", (self, _, original) => {
         const changes = self["changes"] as Change[];
-        // Each use of the storage in a lazy turn ends with this statement.
+        // Each use of the storage in a lazy segment ends with this statement.
         const end = changes.findIndex(({ statement }) => statement === "DELETE FROM raft_watch_mode");
         const rest = end < 0 ? [] : changes.splice(end + 1);
         const taken = original();
@@ -42,7 +42,7 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
     breaks: promises.dropped,
     withinSeeds: 10,
     install: () =>
-      patchMethod(Access.prototype, "inTurn", (self, inputs, original) => {
+      patchMethod(Access.prototype, "inSegment", (self, inputs, original) => {
         const hasNext = outsideRuns(() => self["life"]) !== undefined;
         const isDropped = presentRun()?.instance?.hasEnded === true;
         return isDropped && hasNext ? outsideRuns(() => original(...inputs)) : original(...inputs);
@@ -53,14 +53,14 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
     breaks: promises.dropped,
     withinSeeds: 10,
     install: () =>
-      patchMethod(Access.prototype, "inTurn", (self, inputs, original) => {
+      patchMethod(Access.prototype, "inSegment", (self, inputs, original) => {
         const isUnknown = presentRun() === (self as unknown as Access).life?.unknownRun;
         const hasNext = outsideRuns(() => self["life"]) !== undefined;
         return isUnknown && hasNext ? outsideRuns(() => original(...inputs)) : original(...inputs);
       }),
   },
   {
-    name: "the result of a later turn that has only read needs no proof of leadership",
+    name: "the result of a later segment that has only read needs no proof of leadership",
     breaks: promises.current,
     withinSeeds: 10,
     install: () =>

@@ -3,29 +3,29 @@
 import { asyncStorage } from "./late-code.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
-interface Turn {
+interface Section {
   /** Null when the turn has ended, because the callbacks that it has left keep it. */
   call: object | null;
-  readonly outer: Turn | undefined;
+  readonly outer: Section | undefined;
 }
 
-const present = asyncStorage<Turn>();
+const present = asyncStorage<Section>();
 /** Settles when all work has ended that a call or turn has passed. */
 const latest = new WeakMap<object, Promise<unknown>>();
 /** For each call, the functions that start its waiting work. */
 const waiting = new WeakMap<object, Set<() => void>>();
 
 /** Work that is passed from within another is a part of it, and waits only for the earlier parts. */
-export function inTurn<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
+export function inSection<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
   let outer = present?.getStore();
   while (outer !== undefined && outer.call !== call) outer = outer.outer;
-  const turn: Turn = { call, outer };
+  const section: Section = { call, outer };
   const run = async (): Promise<Result> => {
     try {
-      return await (present === undefined ? work() : present.run(turn, work));
+      return await (present === undefined ? work() : present.run(section, work));
     } finally {
-      turn.call = null;
-      latest.delete(turn);
+      section.call = null;
+      latest.delete(section);
     }
   };
   const owner = outer ?? call;
@@ -54,7 +54,7 @@ export function startNested(call: object): boolean {
 }
 
 /** Lets all work start that waits for its turn. Otherwise its writes would be missing, and its library could keep a lock for good. */
-export function* finishTurns(call: object, progress: () => number): Steps<void> {
+export function* finishSections(call: object, progress: () => number): Steps<void> {
   for (let idle = 0; isWaiting(call);) {
     const before = progress();
     yield { progress };
@@ -66,7 +66,7 @@ export function* finishTurns(call: object, progress: () => number): Steps<void> 
   }
 }
 
-export function refuseWaitingTurns(call: object): void {
+export function refuseWaitingSections(call: object): void {
   if (isWaiting(call)) throw new WaitsForOutside("Transactions that the method does not await have not ended.");
 }
 
@@ -75,7 +75,7 @@ function isWaiting(call: object): boolean {
 }
 
 /** Starts all waiting work of a call that has failed. Its order no longer matters, and its library releases its locks. */
-export function dropTurns(call: object): void {
+export function dropSections(call: object): void {
   for (const start of waiting.get(call) ?? []) start();
 }
 

@@ -35,7 +35,7 @@ const remedy = "The code follows a wait that the library can't see. Put `await s
 
 /** See `Life`. */
 interface LazyLife {
-  readonly host: { isFree(): boolean; betweenTurns(work: () => void): void };
+  readonly host: { isFree(): boolean; betweenSegments(work: () => void): void };
   readonly journal: {
     readonly length: number;
     readonly repeated: number;
@@ -45,13 +45,13 @@ interface LazyLife {
   readonly gated: DeferredCall[];
   readonly isOver: boolean;
   connection: ConnectionState | null;
-  turn(kind: "rest"): Promise<void>;
+  nextSegment(kind: "rest"): Promise<void>;
   requireAlive(): void;
   fail(cause: unknown): void;
   flush(): void;
 }
 
-interface OpenTurn {
+interface OpenSegment {
   /** How many changes stay if the turn fails, and the last held call that does. */
   kept: { readonly changes: number; readonly gated: DeferredCall | undefined };
   /** The journal when the turn began. */
@@ -66,9 +66,9 @@ interface OpenTurn {
   rest?: Promise<void>;
 }
 
-export class LazyTurn {
+export class LazySegment {
   private readonly life: LazyLife;
-  private open: OpenTurn | null = null;
+  private open: OpenSegment | null = null;
 
   constructor(life: LazyLife) {
     this.life = life;
@@ -116,7 +116,7 @@ export class LazyTurn {
   /** Resolves at the start of a whole turn that continues this one. */
   rest(): Promise<void> {
     this.open ??= this.begin();
-    this.open.rest ??= this.life.turn("rest");
+    this.open.rest ??= this.life.nextSegment("rest");
     return this.open.rest;
   }
 
@@ -152,9 +152,9 @@ export class LazyTurn {
     life.connection &&= { ...life.connection, pragmas: pragmas && { ...pragmas, isUncommitted: false } };
   }
 
-  private begin(): OpenTurn {
+  private begin(): OpenSegment {
     const { life } = this;
-    life.host.betweenTurns(() => {
+    life.host.betweenSegments(() => {
       this.end();
       life.flush();
     });
@@ -162,11 +162,11 @@ export class LazyTurn {
     return { kept: this.position(), before, repeated: 0, uses: 0, hasThrown: false, queue: [], hasQueuedSql: false };
   }
 
-  private position(): OpenTurn["kept"] {
+  private position(): OpenSegment["kept"] {
     return { changes: this.life.journal.length, gated: this.life.gated.at(-1) };
   }
 
-  private transact(open: OpenTurn, keys: readonly string[] | undefined, work: () => void): void {
+  private transact(open: OpenSegment, keys: readonly string[] | undefined, work: () => void): void {
     const { life } = this;
     if (life.isOver) return;
     const read = open.hasQueuedSql ? undefined : keys;
@@ -187,7 +187,7 @@ export class LazyTurn {
   }
 }
 
-function runQueued(queue: OpenTurn["queue"]): void {
+function runQueued(queue: OpenSegment["queue"]): void {
   try {
     for (const write of queue.splice(0)) write();
   } catch (error) {

@@ -1,15 +1,15 @@
 /** Limits how many watches of one stream have a large message in memory. */
 
 /** One change can concern all watches of a stream, and each gets its own copy. */
-const maxTurns = 4;
+const maxSlots = 4;
 
-export class WatchTurns {
+export class WatchSlots {
   private readonly holders = new Set<object>();
   private readonly waiting = new Map<object, () => void>();
 
   /** Resolves when the watch may receive a large message. It keeps its turn until `end`. */
   async take(watch: object): Promise<void> {
-    if (this.holders.has(watch) || this.holders.size < maxTurns) this.holders.add(watch);
+    if (this.holders.has(watch) || this.holders.size < maxSlots) this.holders.add(watch);
     else await new Promise<void>((resolve) => this.waiting.set(watch, resolve));
   }
 

@@ -1,11 +1,11 @@
 /** Tests what takes the place of `blockConcurrencyWhile` within a call. */
 
 import { expect, test } from "vitest";
-import { inTurn } from "../../../src/replicated/sandbox/turns.ts";
+import { inSection } from "../../../src/replicated/sandbox/sections.ts";
 
 test("callbacks that begin together do not interleave, and each can have others within it", async () => {
   const call = {};
-  const block = <Result>(work: () => Promise<Result>): Promise<Result> => inTurn(call, work);
+  const block = <Result>(work: () => Promise<Result>): Promise<Result> => inSection(call, work);
   let count = 0;
   const increment = (): Promise<void> =>
     block(async () => {

@@ -1,6 +1,6 @@
 /** Runs the library's work for a wrapped class when no code of the class runs and no transaction is open. */
 
-export class BetweenTurns {
+export class BetweenSegments {
   private readonly waiting: (() => void)[] = [];
   private wake = (): void => undefined;
 

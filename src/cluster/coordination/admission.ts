@@ -38,14 +38,14 @@ export async function untilFirst(
     if (previous === undefined || second === undefined) return rank;
     const isNear = rank.ahead === rank.before.length;
     if (isNear) own?.addMargin();
-    const turn = isNear ? await unlessAborted(watchAtLeader(queue, waiter, rank, signal), signal) : undefined;
-    if (turn === "gone") return undefined;
-    if (turn === undefined) {
+    const outcome = isNear ? await unlessAborted(watchAtLeader(queue, waiter, rank, signal), signal) : undefined;
+    if (outcome === "gone") return undefined;
+    if (outcome === undefined) {
       // Each waiter watches one key, so a deletion in a long queue wakes few clients.
       // A waiter wakes one turn early, to add the margin and to move its watch to the leader.
       const watched = oneKey((isNear ? previous : second).key);
       if (!(await awaitDeletions(queue, watched, rank, signal)) || own === undefined || rank.ahead > 1) continue;
-    } else if (own === undefined || (await unlessAborted(own.isFresh(), signal))) return { ...turn, isFresh: true };
+    } else if (own === undefined || (await unlessAborted(own.isFresh(), signal))) return { ...outcome, isFresh: true };
     const renewed = await unlessAborted(queue.renew({ token }), signal);
     if (renewed === undefined || renewed.ahead === 0) return renewed && { ...renewed, isFresh: true };
   }

@@ -17,17 +17,17 @@ import { entriesIn, type Reads } from "../keys/reading.ts";
 import type { Compare, Operation, Txn } from "../base/types.ts";
 import { transact } from "../keys/writing.ts";
 
-const lossesBeforeTurn = 2;
-const maxTurnKeys = 16;
+const lossesBeforePriority = 2;
+const maxPriorityKeys = 16;
 /** Keys that agree in so many bytes share a turn, so that its key is never too long. */
 const maxNameBytes = 256;
 /** The turn of a caller that has died blocks the others for at most this long. */
-const maxTurnMs = 15_000;
+const maxPriorityMs = 15_000;
 const pauseStepMs = 250;
 const maxPauseMs = 3000;
 
 /** The turns of one call. */
-export class Turns {
+export class Priority {
   /** False once the store has forbidden the turn keys. Before 0.4.0, a token with prefixes had no keys below `_raft/`. */
   areAllowed = true;
   losses = 0;
@@ -55,10 +55,10 @@ export class Turns {
   async afterLoss(contested: readonly KeyId[], wanted: readonly KeyId[]): Promise<Reads | undefined> {
     this.losses += 1;
     this.#runMs = Date.now() - this.#startMs;
-    const isDue = this.losses >= lossesBeforeTurn && this.areAllowed && contested.length > 0;
+    const isDue = this.losses >= lossesBeforePriority && this.areAllowed && contested.length > 0;
     // A caller that has lost in spite of its turn, as to a plain put, leaves time for the others.
-    if (!isDue || this.losses > lossesBeforeTurn) await this.#pause();
-    const reads = isDue ? await this.#take(namesOf(contested).slice(0, maxTurnKeys), wanted) : undefined;
+    if (!isDue || this.losses > lossesBeforePriority) await this.#pause();
+    const reads = isDue ? await this.#take(namesOf(contested).slice(0, maxPriorityKeys), wanted) : undefined;
     this.#startMs = Date.now();
     return reads;
   }
@@ -67,7 +67,7 @@ export class Turns {
   guards(ids: readonly KeyId[]): Compare[] {
     return (this.areAllowed ? namesOf(ids) : []).map((name) => {
       const own = this.#keys.find((key) => key.name === name)?.revision ?? 0;
-      return { key: turnKey(name), target: "modRevision", op: "<", to: own + 1 };
+      return { key: priorityKey(name), target: "modRevision", op: "<", to: own + 1 };
     });
   }
 
@@ -75,7 +75,7 @@ export class Turns {
   takeInCommit(id: KeyId): { readonly take: Operation; readonly isTaken: Compare } {
     const [name, value] = [nameOf(id), this.#api.nextKey()];
     this.#keys.push({ name, value, revision: 0 });
-    return { take: this.#put(name, value), isTaken: { key: turnKey(name), target: "value", to: value } };
+    return { take: this.#put(name, value), isTaken: { key: priorityKey(name), target: "value", to: value } };
   }
 
   /** Returns a commit of the lines that also ends the turns, whether the lines succeed or not. */
@@ -90,7 +90,7 @@ export class Turns {
 
   #ending(): Txn[] {
     const success = this.#keys.splice(0).map(({ name, value }): Operation => {
-      const key = turnKey(name);
+      const key = priorityKey(name);
       return { txn: { if: [{ key, target: "value", to: value }], success: [{ delete: { key } }] } };
     });
     return success.length === 0 ? [] : [{ success }];
@@ -122,7 +122,9 @@ export class Turns {
   }
 
   #put(name: KeyId, value: string): Operation {
-    return { put: { key: turnKey(name), value, ttlMs: Math.ceil(Math.min(maxTurnMs, 1000 + 2 * this.#runMs)) } };
+    return {
+      put: { key: priorityKey(name), value, ttlMs: Math.ceil(Math.min(maxPriorityMs, 1000 + 2 * this.#runMs)) },
+    };
   }
 
   /**
@@ -153,6 +155,6 @@ function namesOf(ids: readonly KeyId[]): KeyId[] {
   return [...new Set(ids.map(nameOf))];
 }
 
-function turnKey(name: KeyId): Uint8Array {
+function priorityKey(name: KeyId): Uint8Array {
   return companionOf(name, "turn");
 }
