@@ -32,7 +32,7 @@ export function toBytes(given: string, notation: Notation = "text"): Uint8Array 
   throw new CliError(`${JSON.stringify(given)} is not ${notation}, such as ${example}.`, exitCode.usage);
 }
 
-/** An unset variable of a script is often the reason for an empty key. */
+/** Like `toBytes`, but refuses an empty key, which often comes from an unset variable of a script. */
 export function toKey(given: string, notation: Notation): Uint8Array {
   if (given === "") throw new CliError("The key is empty.", exitCode.usage);
   return toBytes(given, notation);

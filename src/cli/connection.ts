@@ -1,4 +1,11 @@
-/** Connects a command to its server, and explains why a connection fails. */
+/**
+ * Connects a command to its server, and explains why a connection fails.
+ *
+ * Each command of raftctl gets a `Connection`. The server at its address may be durable-raft, a real etcd, or something
+ * else, such as a proxy's sign-in page. `run` gives the command a `Store` for either of the first two, and `administer`
+ * gives it the routes that only durable-raft has. All requests pass through `fetch` here, which notes what kind of
+ * server has responded, so that an error can name the cause.
+ */
 
 import { setMaxListeners } from "node:events";
 import { messageOf } from "../client/base/errors.ts";
@@ -26,15 +33,26 @@ type HeaderList = Readonly<Record<string, string>>;
 export class Connection {
   readonly settings: Settings;
   readonly timeoutMs: number;
-  /** Aborts if there is no server, because no retry would help. */
+  /**
+   * Aborts if connecting fails permanently before any response, as when no server is running. That ends the client's
+   * retries, which would not help.
+   */
   private readonly absent = new AbortController();
-  /** The runtime's WebSocket would not carry it, so watches then use streams. */
+  /**
+   * Whether requests need a service token of Cloudflare Access. The runtime's WebSocket would not send its headers, so
+   * watches then use streamed responses.
+   */
   private readonly hasServiceToken = serviceTokenHeaders() !== undefined;
   private hasResponded = false;
+  /** Whether the last response was a 404 that durable-raft has not sent. The server may then be etcd. */
   private isForeign = false;
+  /**
+   * Whether any request has succeeded with something other than a web page, which shows that the server is
+   * durable-raft.
+   */
   private isOurs = false;
   private speaksEtcd: boolean;
-  /** The time of the first request that may write. */
+  /** The time of the first request that may write, from which `tied` counts. */
   private firstWriteMs: number | undefined;
 
   constructor(settings: Settings, timeoutMs = defaultTimeoutMs) {
@@ -105,7 +123,11 @@ export class Connection {
     return new RaftAdmin(connect({ ...this.options, fetch }));
   }
 
-  /** Keeps the retries and the later steps of a command from a group that was deleted and created again since its first step. */
+  /**
+   * Adds the time since the command's first write to each later write. Suppose that the group is deleted and created
+   * again while a command runs. Its retries and its later steps would then write to the new group. With this header, a
+   * group that was created after the first write refuses them.
+   */
   private tied(init: RequestInit): RequestInit {
     if ((init.method ?? "GET") === "GET") return init;
     const { firstWriteMs } = this;
@@ -158,7 +180,8 @@ export class Connection {
     try {
       const response = await fetchWithServiceToken(input, this.tied(init));
       this.hasResponded = true;
-      // After a response of durable-raft, such a page is a proxy's, and the action must not run again.
+      // After a response of durable-raft, a 404 without JSON comes from a proxy. `run` must not take the server for
+      // etcd then, because it would run the action a second time.
       this.isForeign = !this.isOurs && response.status === 404 && !isJson(response);
       this.isOurs ||= response.ok && !isPage(response);
       return response;
@@ -228,10 +251,13 @@ export class Connection {
   }
 }
 
-/** The API has one code for an unknown route and for a missing group, token or backup. */
+/**
+ * Whether the error shows that the address has a wrong path. The code alone does not, because the API uses `not_found`
+ * both for an unknown route and for a missing group, token or backup.
+ */
 function isWrongPath(url: string, { code, message }: RaftError): boolean {
   const { pathname } = new URL(url);
-  // There, the server takes the rest of the path for a key.
+  // If the address ends in or below `/kv`, the server takes the rest of each path for a key.
   if (/^\/v1(?:\/groups\/[^/]+)?\/kv(?:\/|$)/.test(pathname)) return /parameter|not_allowed|not_found/.test(code);
   return pathname !== "/" && code === "not_found" && /No such path|mountStore/.test(message);
 }

@@ -1,4 +1,11 @@
-/** The context of a command: its connection, its output and the notation of keys. */
+/**
+ * The context of a command: its connection, its output and the notation of keys.
+ *
+ * The action of each command begins with `contextOf`, which builds these from the global options, the environment and
+ * the stored login. The notation says whether keys and values on the command line and in the output are text,
+ * hexadecimal digits or base64. The file also has what several commands share: the parsers for ranges of keys,
+ * durations and sizes, and the handling of Ctrl-C.
+ */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Span } from "../client/index.ts";
@@ -129,7 +136,10 @@ export async function reportChange({ connection, output }: Context, result: obje
   if (process.stderr.isTTY) output.note(`in ${connection.name}`);
 }
 
-/** For a command that writes earlier values of keys. Those of the system group are tokens and users. */
+/**
+ * Warns if a command writes earlier values of keys into the system group. Its keys are the tokens and users of the
+ * deployment, so an earlier value can make a revoked token valid again.
+ */
 export function warnOfOldTokens({ connection, output }: Context): void {
   if (connection.group !== "_system") return;
   const cause =
@@ -138,13 +148,15 @@ export function warnOfOldTokens({ connection, output }: Context): void {
   output.note(`${cause} ${groups} Check \`raftctl token list\`.`, "yellow");
 }
 
-/** An unset variable of a script must not select the default. */
+/** Refuses an empty name, which often comes from an unset variable of a script, and must not select the default. */
 export function parseName(text: string): string {
   if (text.trim() === "") throw new InvalidArgumentError("The name is empty.");
   return text;
 }
 
-/** For an `InvalidArgumentError`, commander would print the text, which may be the password. */
+/**
+ * Throws a `CliError`, because for an `InvalidArgumentError` commander would print the text, which may be the password.
+ */
 function parseUser(text: string): string {
   if (!text.includes(":")) throw new CliError("--user takes the name, a colon and the password.", exitCode.usage);
   return text;
@@ -184,7 +196,10 @@ export function parseCount(text: string): number {
   return count;
 }
 
-/** Refuses an id that is one lease in the decimal notation of raftctl, and another as etcdctl prints it. */
+/**
+ * Refuses an ambiguous id. raftctl prints lease ids in decimal, and etcdctl as 16 hexadecimal digits. An id of 16
+ * digits with a leading zero and no letter can be either, and would name two different leases.
+ */
 export function parseLeaseId(text: string): string {
   if (!/^0\d{15}$/.test(text) || BigInt(text) === BigInt(`0x${text}`)) return text;
   throw new InvalidArgumentError(

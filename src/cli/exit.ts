@@ -65,7 +65,10 @@ const unmet = new Set([
 const unavailable = new Set(["unreachable", "unavailable", "no_leader", "timeout", "overloaded", "transfer_failed"]);
 const denied = new Set(["unauthorized", "forbidden", "no_token_configured"]);
 
-/** A word of the command line for an error. The value in `--name=value` or `-pvalue` may be secret, and errors end up in logs. */
+/**
+ * Shortens a word of the command line for an error message. The value in `--name=value` or `-pvalue` may be secret, and
+ * errors end up in logs.
+ */
 export function withoutValue(word: string): string {
   // The space before a token may be missing. A short rest is a misspelling, as in `--tokens`.
   if (/^--token[^=:\s]{3}/.test(word)) return "--token…";
@@ -73,7 +76,7 @@ export function withoutValue(word: string): string {
   return isShortForm ? `${word.slice(0, 2)}…` : word.replace(/(?<=\S[=:\s]).+/s, "…");
 }
 
-/** The sentence of an error, without its code. */
+/** The message of an error, without its code. */
 export function messageOf(error: unknown): string {
   if (error instanceof RaftError) return clientSentenceOf(error);
   if (error instanceof CommanderError) return error.message.replace(/(?<=^error: unknown \w+ ').*(?=')/s, withoutValue);

@@ -12,7 +12,10 @@ import { isClosedPipe, stdout } from "./terminal/stdout.ts";
 import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
 
-/** These end with their reader, as in `raftctl list | head`. All others complete their work, and keep their exit code. */
+/**
+ * The commands that exit at once, with code 0, when the reader of their output closes the pipe, as in
+ * `raftctl list | head`. All others complete their work, and keep their exit code.
+ */
 const listings = new Set(["get", "list", "log", "export", "watch", "top", "lease", "lock", "elect"]);
 let isListing = true;
 
@@ -80,7 +83,8 @@ function describe(error: unknown): { readonly message: string; readonly hint: st
   const message = messageOf(error);
   if (!(error instanceof RaftError)) return { message, hint: "" };
   if (error instanceof PartlyDone) return { message, hint: error.hint };
-  // After a deletion, a read and a repetition would reach a successor of the group.
+  // If the group was deleted, the advice to check and repeat does not apply: both would reach a new group of the same
+  // name.
   if (error.ambiguous && error.code !== "group_deleted") {
     const doubt = message.includes("may have taken effect") ? "" : "The write may have taken effect. ";
     return { message, hint: `${doubt}Check its outcome before you repeat the command.` };

@@ -12,7 +12,10 @@ const { parse, rawJSON } = JSON as unknown as {
 
 export const keepsDigits = rawJSON !== undefined;
 
-/** Parses JSON so that `JSON.stringify` writes the numbers as they were. Only those that it would not change are numbers. */
+/**
+ * Parses JSON so that `JSON.stringify` writes each number with the digits that it had. A number that a double would
+ * change, such as an integer beyond 2^53, becomes a `rawJSON` object instead.
+ */
 export function parseWithDigits(text: string): Json {
   return parse(text, (_, value, of) =>
     typeof value === "number" && of !== undefined && of.source !== String(value)
@@ -21,7 +24,10 @@ export function parseWithDigits(text: string): Json {
   );
 }
 
-/** Only metadata has integers that a double lacks, and the reviver is slow. */
+/**
+ * Parses a response. `parseWithDigits` is slow, so it is used only if the text may have metadata with a long integer.
+ * No other field has integers beyond the precision of a double.
+ */
 export function parseResponse(text: string): unknown {
   return text.includes('"metadata"') && /\d{16}/.test(text) ? parseWithDigits(text) : JSON.parse(text);
 }

@@ -1,4 +1,10 @@
-/** Implements `Store` with the client of durable-raft. */
+/**
+ * Implements `Store` with the client of durable-raft.
+ *
+ * The commands of raftctl for keys, leases and locks work with both durable-raft and etcd, through the interface
+ * `Store`, which documents the methods. `Connection.run` creates this class for a durable-raft server. Most methods
+ * pass the call on to the client, with a signal that ends its retries if there is no server.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -46,12 +52,12 @@ import { compacted, watchedHistory } from "./watched-history.ts";
 
 export interface RaftServer {
   readonly client: RaftClient;
-  /** Opens WebSockets, which let a group become idle. */
+  /** The client for watches. It opens WebSockets where it can, because those let a group become idle. */
   readonly watcher: RaftClient;
   readonly admin: RaftAdmin;
   /** Aborts if the server does not exist, which ends the client's retries. */
   readonly absent: AbortSignal;
-  /** Throws if the server does not exist. A watch would wait for it. */
+  /** Throws if the server does not exist. It is called before a watch, which would otherwise wait for the server. */
   readonly probe: () => Promise<void>;
 }
 
@@ -109,7 +115,8 @@ export class RaftStore implements Store {
       return await this.client.txn(txn, { signal });
     } catch (error) {
       if (!(error instanceof RaftError) || !["invalid_body", "too_large"].includes(error.code)) throw error;
-      // Most commands are one operation, and their user has written no transaction.
+      // Most commands send a transaction of one operation. Their user has written no transaction, so its path, such as
+      // `success[0].put.`, is removed from the message.
       const isSingle = txn.if === undefined && txn.success?.length === 1;
       throw isSingle ? new RaftError(error.code, messageOf(error).replace(/success\[0\]\.\w+\./, "")) : error;
     }
@@ -136,7 +143,8 @@ export class RaftStore implements Store {
           if (isCarried({ key: copy.keyBytes, value: copy.value, metadata }, companions.length)) yield copy;
         }
       } catch (error) {
-        // No token with prefixes may list the receipts of authors.
+        // A token with prefixes may not list the receipts that are reserved for their authors, so the export goes on
+        // without them.
         if (!(error instanceof RaftError) || error.code !== "forbidden") throw error;
       }
     }
@@ -208,7 +216,7 @@ export class RaftStore implements Store {
   }
 
   async history(key: Uint8Array): Promise<readonly PastChange[]> {
-    // No path can have these two keys.
+    // The API takes the key in the path, and URLs lose the segments "." and "..".
     if ([".", ".."].includes(textOf(key) ?? "")) return await watchedHistory(this, key);
     try {
       return await this.storedHistory(key);
@@ -242,7 +250,8 @@ export class RaftStore implements Store {
       // The revision that wrote the key may be compacted.
       await this.revert(keyBytes, deletion - 1, { ifAbsent: true });
     } catch (error) {
-      // Only the history knows the lifetime of a key.
+      // If the history is compacted, the entry is written from memory. That is wrong for a key with a TTL, because only
+      // the history knows its lifetime.
       if (!(error instanceof RaftError) || error.code !== "compacted" || lease !== null || value === null) throw error;
       await this.put(keyBytes, value, { contentType, ...(metadata !== null && { metadata }), ifAbsent: true });
     }
@@ -306,7 +315,10 @@ const minProgressMs = 1000;
 /** The largest page of the API. */
 const pageEntries = 1000;
 
-/** A list takes no single key: it is the range up to the next possible one. */
+/**
+ * Returns the bounds for the client's `list`. That takes no single key, so a key becomes the range up to the next
+ * possible key.
+ */
 function boundsOf({ key, prefix, start, end }: Span): Span {
   if (key !== undefined) {
     const bytes = Buffer.from(key as Uint8Array);
@@ -316,7 +328,8 @@ function boundsOf({ key, prefix, start, end }: Span): Span {
   return {
     ...(prefix !== undefined && { prefix }),
     ...(start !== undefined && { start }),
-    // For a count and a deletion, a zero byte is the end of all keys.
+    // For a count and a deletion, an end that is a zero byte means the end of all keys. Leaving it out gives a list the
+    // same meaning.
     ...(end !== undefined && percent(end) !== "%00" && { end }),
   };
 }

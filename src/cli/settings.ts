@@ -1,4 +1,9 @@
-/** Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes. */
+/**
+ * Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes.
+ *
+ * The settings are the address of the server, the token or etcd user, and the group. `contextOf` resolves them for each
+ * command. `check-options.ts` prints the warnings here, about variables that are empty or that only etcdctl reads.
+ */
 
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -93,7 +98,10 @@ const etcdctlVariables = {
   "--hex": "ETCDCTL_HEX",
 };
 
-/** They are not obeyed, because during a move one shell runs both programs, each with its own server. */
+/**
+ * Warns of etcdctl's variables, which raftctl ignores. During a move from etcd, one shell runs both programs, each with
+ * its own server.
+ */
 export function etcdctlVariableWarnings(
   unset: readonly string[],
   environment: Environment = process.env,
@@ -130,7 +138,7 @@ export function normalizeUrl(text: string): string {
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== "" || url.search !== "") {
     throw new CliError(`${shown} is not an address such as ${defaultUrl}.`, exitCode.usage);
   }
-  // The console has its group there.
+  // An address that was copied from the console has its group in the fragment, which would be dropped.
   if (/[?&]group=/.test(url.hash)) {
     throw new CliError(`${shown} names a group.`, exitCode.usage, "Remove all from the # on, and use --group.");
   }

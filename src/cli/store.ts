@@ -1,4 +1,10 @@
-/** The interface of a store, which both durable-raft and etcd implement. */
+/**
+ * The interface of a store, which both durable-raft and etcd implement.
+ *
+ * The commands of raftctl for keys, leases and locks follow etcdctl, and work with either server. They use only
+ * `Store`, at the end of this file. `Connection.run` passes them a `RaftStore` or an `EtcdStore`, depending on the
+ * server that responds. The other types are the arguments and results of its methods.
+ */
 
 import type {
   BackupAge,
@@ -42,6 +48,7 @@ export interface PastChange extends Change {
   readonly author?: string;
 }
 
+/** A key as `export` writes it, with its remaining lifetime. */
 export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata" | "lease"> {
   /** Whether a number of the metadata has lost digits. */
   readonly isRounded?: boolean;
@@ -57,6 +64,7 @@ export interface LeaseState {
   readonly keys?: readonly Uint8Array[];
 }
 
+/** A request for a lock, or for the leadership of an election. */
 export interface Candidacy {
   readonly kind: "lock" | "election";
   readonly name: string;
@@ -70,6 +78,7 @@ export interface Candidacy {
   warn(message: string): void;
 }
 
+/** The lock or the leadership that a `Candidacy` has acquired. */
 export interface Won {
   /** The fencing token, which is the revision that created the keys. */
   readonly token: number;
@@ -77,6 +86,7 @@ export interface Won {
   readonly keys: readonly string[];
 }
 
+/** The error for a candidate whose wait has ended while another client is still ahead of it. */
 export function behind(kind: Candidacy["kind"]): RaftError {
   return kind === "lock"
     ? new RaftError("lock_held", "Another client has the lock.")
@@ -117,13 +127,13 @@ export interface ClusterStatus {
   /** Missing for etcd, and for servers before 0.3.0. */
   readonly health?: Health | undefined;
   readonly backup?: BackupAge | null | undefined;
-  /** A sentence about the latest election, if the server knows its cause. */
+  /** A message about the latest election, if the server knows its cause. */
   readonly leaderChange?: string | undefined;
   /** The response of the server. */
   readonly response: unknown;
 }
 
-/** Called with a sentence if a part of a key is lost. */
+/** Called with a warning if a part of a key, such as its metadata or its lease, is lost. */
 export type Warn = (message: string) => void;
 
 export interface Store {

@@ -1,4 +1,11 @@
-/** Reads transactions as `etcdctl txn` does, and refuses the lines of which it would ignore a part. */
+/**
+ * Reads transactions as `etcdctl txn` does, and refuses the lines of which it would ignore a part.
+ *
+ * The text has three parts: compares such as `mod("key") > 0`, the operations to run if all of them hold, and those to
+ * run otherwise. Each operation is a line like a command of etcdctl, such as `del --prefix key`. etcdctl silently drops
+ * some words that it does not understand, and a misread `del` can delete a whole range, so such a line is an error
+ * here. Keys and values pass through as strings with one character for each byte.
+ */
 
 import type { Bytes, Compare, GetOperation, Operation, PutOperation, Span } from "../client/index.ts";
 import { textOf } from "./bytes.ts";
@@ -111,9 +118,13 @@ const flagsOf = new Map([
 interface Parts {
   readonly line: string;
   readonly operands: readonly string[];
-  /** Has no switches that are off. */
+  /**
+   * The value of each flag. A switch, which is a flag without a value, has an empty one, and is missing if it is off.
+   */
   readonly flags: ReadonlyMap<string, string>;
-  /** A switch that is followed by an operand such as `true`. */
+  /**
+   * A switch that is followed by a word such as `true`. The user may mean that word as its value, but it is an operand.
+   */
   readonly switchWithValue: string | undefined;
 }
 
@@ -140,7 +151,12 @@ export function parseRequest(given: string): Request {
   };
 }
 
-/** @param takesQuoted whether an unknown flag in quotes is data. It never is where it would begin a range */
+/**
+ * Sorts the words of an operation into flags and operands.
+ *
+ * @param takesQuoted whether a quoted word that looks like an unknown flag is a key or a value. It is false where the
+ * word would become a bound of a range
+ */
 function partsOf(line: string, words: readonly Word[], known: readonly string[], takesQuoted: boolean): Parts {
   const left = [...words];
   const operands: string[] = [];
@@ -249,7 +265,7 @@ function getOf(parts: Parts): GetOperation {
     if (text !== "" && !Object.hasOwn(choices, text)) throw wrong(line, `has an invalid value for ${flag}.`);
     return choices[text];
   };
-  // A linearizable read meets both levels.
+  // The value is only validated. Every read here is linearizable, which satisfies both levels.
   choose("--consistency", { L: true, S: true });
   const [sort, order] = [choose("--sort-by", sorts), choose("--order", orders)];
   return {

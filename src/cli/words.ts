@@ -1,4 +1,11 @@
-/** Rewrites the parts of a command line that commander would misread. */
+/**
+ * Rewrites the parts of a command line that commander would misread.
+ *
+ * raftctl accepts the habits of etcdctl, and commander, its parser, does not know all of them. In etcdctl a switch, an
+ * option without a value, can be written as `--prefix=true`. Other lines would be misread with harm: in
+ * `del a --prefix true`, commander takes `true` for the end of a range. `main.ts` passes the words through
+ * `prepareWords`, which respells the former and refuses the latter.
+ */
 
 import type { Command, Option } from "commander";
 import { CliError, exitCode, withoutValue } from "./exit.ts";
@@ -9,7 +16,10 @@ export function parseSwitch(text: string): boolean | undefined {
   return /^(?:0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }
 
-/** Whether the word after a switch may be meant as its value. A single character is also a usual start of a range. */
+/**
+ * Whether the word after a switch may be meant as its value, as in `--prefix true`. A single character such as `t` or
+ * `0` is also a usual start of a range, so it counts only after another operand.
+ */
 export function mayBeSwitchValue(word: string | undefined, operandsBefore: number): boolean {
   return /^(?:true|false|yes|no|on|off)$/i.test(word ?? "") || (operandsBefore > 0 && /^[tfyn01]$/i.test(word ?? ""));
 }
@@ -132,7 +142,10 @@ function checkSubcommand(command: Command, operands: readonly string[]): void {
   throw new CliError(`${command.name()} has no such subcommand.`, exitCode.usage, `Use one of these: ${names}.`);
 }
 
-/** commander never sees a switch that is off, so it would obey the other one. */
+/**
+ * Throws for a line such as `--prefix --prefix=false`. A switch that is off is removed before commander parses the
+ * line, so commander would obey the other one.
+ */
 function noteSwitch(switches: Map<Option, boolean>, option: Option, isOn: boolean): void {
   if (switches.get(option) === !isOn) {
     throw new CliError(`${option.long} is given twice, with different values.`, exitCode.usage);

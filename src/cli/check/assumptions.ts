@@ -1,4 +1,11 @@
-/** Checks the assumptions about Cloudflare's network that no local run can confirm. */
+/**
+ * Checks the assumptions about Cloudflare's network that no local run can confirm.
+ *
+ * The nodes rely on behaviour of the platform that only a real deployment shows, such as the accuracy of its clocks and
+ * the number of calls that can be open at once. Each function here is one step of `raftctl check` (`run.ts`). The
+ * `assess` functions evaluate probes, the measurements that `nodes.ts` has already taken of each node. The `check`
+ * functions make experiments of their own in the temporary group of the check (`Scratch`).
+ */
 
 import { formatDuration } from "../terminal/format.ts";
 import { type NodeSurvey, settledState, type TimedNode } from "./nodes.ts";
@@ -7,7 +14,10 @@ import { failed, type Outcome, passed, skipped, type VerdictId, warned } from ".
 
 const platformChanged = "The platform differs from what this release assumes. Report it with the JSON.";
 const notProbed = skipped("No node could be measured.");
-/** A chain of requests ends at a depth of 16. */
+/**
+ * For how many heartbeats `checkAlarms` sends no request. Cloudflare ends a chain of requests at a depth of 16, so this
+ * many heartbeats would exceed that depth if each continued the chain of the one before.
+ */
 const quietHeartbeats = 20;
 const maxQuietMs = 12_000;
 const maxNoticeMs = 5000;
@@ -32,7 +42,10 @@ export function assessTimers({ probes }: NodeSurvey): Outcome {
   return failed(`Work in steps stops the timers of ${stopped.join(", ")}.`, platformChanged);
 }
 
-/** The cost of a change in each behaviour of `src/support/observed.ts`. */
+/**
+ * The library uses some undocumented behaviours of the runtime, which `src/support/observed.ts` lists. These are the
+ * messages for a probe that finds one of them changed. Each says what the change costs.
+ */
 const runtimeChanges = {
   next_event: "Long work and asynchronous methods now wait for a commit at each step.",
   worker_context: "The API gets no ExecutionContext, so each call to a node travels alone.",
@@ -60,7 +73,8 @@ export function assessCalls({ probes }: NodeSurvey): Outcome {
   const shared = ofObject === null ? "" : `, and ${ofObject} of 8 from two events of one object`;
   const detail = `${calls} of 8 calls of one request ran at once${shared}. The nodes rely on 6.`;
   if (calls < 6) return failed(detail, platformChanged);
-  // A node's own calls can have taken a slot meanwhile.
+  // If an object had fewer than six calls open, the node's own calls may have taken a slot during the probe. So that is
+  // only a warning.
   if (ofObject === null || ofObject >= 6) return passed(detail);
   return warned(
     detail,
@@ -68,10 +82,14 @@ export function assessCalls({ probes }: NodeSurvey): Outcome {
   );
 }
 
-/** If an alarm continued the chain of the request that has set it, a leader without requests would lose its followers. */
+/**
+ * Checks that a leader keeps its followers while no client sends a request. Its heartbeats then come from alarms, and
+ * the nodes assume that each alarm begins a new chain of requests. If an alarm continued the chain of the request that
+ * has set it, the chain would reach Cloudflare's limit of depth, and the leader would lose its followers.
+ */
 export async function checkAlarms(scratch: Scratch): Promise<Outcome> {
   const first = await observeQuiet(scratch);
-  // One election may have another cause.
+  // A single election may have another cause, so the step fails only if a second observation fails too.
   return first.status === "failed" ? await observeQuiet(scratch) : first;
 }
 

@@ -1,4 +1,9 @@
-/** Checks that a backup restores what was written, and that the cron trigger makes backups. */
+/**
+ * Checks that a backup restores what was written, and that the cron trigger makes backups.
+ *
+ * Both functions are steps of `raftctl check` (`run.ts`), and work in its temporary group (`Scratch`). The system
+ * group, `_system`, stores the deployment's tokens and its list of groups.
+ */
 
 import { type Entry, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
 import { formatDuration, plural } from "../terminal/format.ts";
@@ -8,7 +13,7 @@ import { failed, type Outcome, passed, skipped, warned } from "./verdict.ts";
 const systemGroup = "_system";
 const prefix = "backup/";
 const hourMs = 3_600_000;
-/** The trigger may be a daily one. */
+/** The longest time between two runs of the cron trigger that is not a failure. The trigger may run only once a day. */
 const maxIntervalMs = 25 * hourMs;
 const addBucket = "Bind an R2 bucket as RAFT_BACKUPS in wrangler.toml, and deploy (docs/operate/backup.md).";
 const addTrigger =
@@ -17,10 +22,14 @@ const addTrigger =
 const hasNoBucket = (error: unknown): boolean =>
   error instanceof RaftError && error.code === "misconfigured" && error.message.includes("RAFT_BACKUPS");
 
-/** Restores a copy and the changes after it into a second group. Health reports a backup plan that has no bucket. */
+/**
+ * Backs the group up, changes some keys, and backs it up again. Then it restores the first copy and the later changes
+ * into a second group, and compares the two groups. Without a bucket the step is skipped. If a backup plan needs that
+ * bucket, the step for the deployment's health reports it.
+ */
 export async function checkBackup(scratch: Scratch, expectsBucket: boolean): Promise<Outcome> {
   const [client, { admin, signal }] = [scratch.client(), scratch];
-  // The cron trigger may be making a backup of this group.
+  // The cron trigger may be making a backup of this group at the same time, so a failed call is retried.
   const backUp = (): Promise<unknown> => scratch.retry(() => admin.createBackup({ signal: scratch.deadline }));
   const puts = Array.from({ length: 20 }, (_, at) => {
     const value = Uint8Array.from({ length: 50 * at }, () => Math.random() * 256);
@@ -62,8 +71,9 @@ async function contentOf(client: RaftClient, signal: AbortSignal): Promise<Map<s
 }
 
 /**
- * No caller can fire the trigger, but each run backs up the system group if that has changed. So an old change without a backup
- * proves that no run has succeeded since. Each check leaves such a change for the next one: the record of its deleted group.
+ * Checks that the cron trigger runs. No caller can fire it, so this looks for its traces: each run backs up the system
+ * group if that group has changed. If the system group has an old change that no backup contains, no run has succeeded
+ * since that change. Each check leaves such a change for the next check, namely the record of its deleted group.
  */
 export async function checkTrigger(scratch: Scratch): Promise<Outcome> {
   const [system, { signal }] = [scratch.client(systemGroup), scratch];

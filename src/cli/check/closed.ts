@@ -8,7 +8,7 @@ const maxRedirects = 5;
 
 export async function checkClosed(scratch: Scratch): Promise<Outcome> {
   const base = `/v1/groups/${scratch.group}`;
-  // An open deployment must respond with 200, and not with a missing key.
+  // The key must exist. Otherwise an open deployment would respond to the read with 404, which looks like a refusal.
   await scratch.client().put("closed", "", { signal: scratch.signal });
   const requests = [
     { method: "GET", path: `${base}/kv/closed` },
@@ -44,7 +44,10 @@ export async function checkClosed(scratch: Scratch): Promise<Outcome> {
   return passed(`${results.length} requests with no token or a wrong one were refused.`);
 }
 
-/** A redirect to a sign-in page is a refusal. One to the same path, such as from http to https, is not. */
+/**
+ * Sends a request, and follows only redirects to the same path, such as the one from http to https. Any other redirect,
+ * such as one to a sign-in page, is returned and counts as a refusal.
+ */
 async function send({ url, plainFetch }: CheckedDeployment, path: string, init: RequestInit): Promise<Response> {
   for (let address = url + path, redirects = 0; ; redirects += 1) {
     const response = await plainFetch(address, { ...init, redirect: "manual" });

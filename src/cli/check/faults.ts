@@ -1,4 +1,9 @@
-/** Transfers the leadership and restarts nodes while clients work. */
+/**
+ * Transfers the leadership and restarts nodes while clients work.
+ *
+ * These are the faults of one round of `raftctl check` (`rounds.ts`). Each is caused in the temporary group of the
+ * check, and is measured by how long the clients of the `Workload` get no write acknowledged.
+ */
 
 import { formatDuration } from "../terminal/format.ts";
 import { settledState } from "./nodes.ts";
@@ -10,10 +15,16 @@ export type FaultKind = "transfer" | "follower" | "leader" | "all";
 
 export const faultsOfRound: readonly FaultKind[] = ["transfer", "follower", "leader", "transfer", "all"];
 
-/** Two elections with the longest timeout of the shipped timings. */
+/**
+ * How long the group may accept no write after a fault: two elections with the longest timeout of the timings that this
+ * package ships.
+ */
 const maxPauseMs = 20_000;
 
-/** Returns when a later write is acknowledged. Undefined if the group has too few nodes for the fault. */
+/**
+ * Causes a fault, and waits until a write that began after it is acknowledged. Returns the longest time between two
+ * acknowledgements meanwhile, or undefined if the group has too few nodes for the fault.
+ */
 export async function injectFault(kind: FaultKind, scratch: Scratch, load: Workload): Promise<FaultRow | undefined> {
   const startMs = performance.now();
   const fault = await cause(kind, scratch);
@@ -48,7 +59,10 @@ async function cause(kind: FaultKind, scratch: Scratch): Promise<string | undefi
   return `transfer to ${node}`;
 }
 
-/** A transfer has one election timeout, which a single late call can exceed. */
+/**
+ * Retries a failed transfer. The leader gives a transfer up after one election timeout, and a single late call can
+ * exceed that.
+ */
 async function transfer(scratch: Scratch, to: string): Promise<void> {
   await scratch.retry(async () => {
     await scratch.admin.transferLeadership(to, { signal: scratch.signal });

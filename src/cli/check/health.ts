@@ -1,4 +1,10 @@
-/** Checks the deployment's own groups, which a sound scratch group says nothing about. */
+/**
+ * Checks the health of the application's groups.
+ *
+ * All other steps of `raftctl check` test a temporary group, the scratch group. That group can be sound while a group
+ * of the application has lost its majority. So this step asks the deployment for its findings, the problems that it
+ * knows of, and ignores those of scratch groups.
+ */
 
 import { type DeploymentHealth, RaftError } from "../../client/index.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
@@ -29,7 +35,8 @@ export async function checkHealth(scratch: Scratch): Promise<Outcome> {
     if (!(error instanceof RaftError) || error.code !== "forbidden") throw error;
     return warned("This token may not see the health of all groups.", "Repeat the check with API_TOKEN.");
   }
-  // An election is critical while it lasts, so a group has to be critical twice.
+  // A group is reported as critical during an ordinary election, too. So it fails the check only if it is still
+  // critical one election timeout later.
   const suspects = new Set(criticalIn(first.findings).map(({ group }) => group));
   const { groups, findings } = suspects.size === 0 ? first : await scratch.wait(electionMs).then(look);
   const lasting = criticalIn(findings).filter(({ group }) => suspects.has(group));
@@ -38,7 +45,10 @@ export async function checkHealth(scratch: Scratch): Promise<Outcome> {
   return passed(`No findings in ${plural(groups.length, "group")}.`);
 }
 
-/** The report is for sharing, and the name of a group may be that of a customer. */
+/**
+ * Counts the groups with each finding, without naming them. The report is meant for sharing, and the name of a group
+ * may be that of a customer.
+ */
 function describe(findings: Findings): string {
   const parts = [...new Set(findings.map(({ code }) => code))].map((code) => {
     const groups = new Set(findings.flatMap((one) => (one.code === code ? (one.group ?? []) : [])));

@@ -1,4 +1,10 @@
-/** Checks where the nodes run, and how long they take. */
+/**
+ * Checks where the nodes run, and how long they take.
+ *
+ * These steps of `raftctl check` examine the nodes of its temporary group (`Scratch`). `surveyNodes` asks the Worker
+ * once to measure each node, and the result for one node is a probe. The `assess` functions here and in
+ * `assumptions.ts` then derive their verdicts from that survey.
+ */
 
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { median } from "../../support/median.ts";
@@ -54,7 +60,10 @@ export async function surveyNodes(scratch: Scratch): Promise<NodeSurvey> {
   };
 }
 
-/** One late response does not make a node unreachable. */
+/**
+ * Returns the status of the group once it has a leader and all nodes respond, or else the third status. A single late
+ * response makes a node look unreachable in one status.
+ */
 export async function settledState(scratch: Scratch): Promise<GroupState> {
   const { admin, signal } = scratch;
   for (let attempt = 1; ; attempt += 1) {

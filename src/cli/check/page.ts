@@ -4,7 +4,10 @@ import { formatDuration } from "../terminal/format.ts";
 import { nodeTable, statusWords, summaryOf } from "./summary.ts";
 import type { CheckReport, Verdict } from "./verdict.ts";
 
-/** A soak has thousands of faults. The JSON has all. */
+/**
+ * A long check with `--minutes` causes thousands of faults. The page shows those with the longest pauses, and the JSON
+ * has all.
+ */
 const maxShownFaults = 20;
 
 const style = `

@@ -1,4 +1,14 @@
-/** Runs rounds of faults under a workload, and checks the history of each. */
+/**
+ * Runs rounds of faults under a workload, and checks the history of each.
+ *
+ * This is the part of `raftctl check` that tests whether a deployment stays correct while its nodes fail. `run.ts`
+ * calls it last, in the temporary group of the check (`Scratch`).
+ *
+ * In one round, a few clients read, write and compete for a lock (`Workload`), and record each call with its result.
+ * Meanwhile the leadership is transferred and nodes are restarted (`faultsOfRound`). Afterwards the record must be
+ * linearizable, a watch must have reported each write once and in order, and the lock must have had one holder at a
+ * time. A check runs one round. With `--minutes` it repeats rounds for that long, which is called a soak.
+ */
 
 import { checkLinearizability } from "../../linearizability/check.ts";
 import { describeCall } from "../../linearizability/key-value-call.ts";
@@ -13,18 +23,34 @@ import { failed, type FaultRow, type Outcome, passed, reportBug, seeLogs, skippe
 import { WatchedChanges } from "./watched.ts";
 import { type KeyOperation, Workload } from "./workload.ts";
 
+/**
+ * The four lines of the report that the rounds decide. `faults` is about whether the group served again after each
+ * fault.
+ */
 type Subject = "faults" | "linearizable" | "watch" | "lock";
 
-/** Longer than any round. */
+/**
+ * The TTL of the anchor, a lock that each round acquires before its first fault and never renews. The TTL is longer
+ * than any round, so if the anchor is gone at the end, a fault has lost it.
+ */
 const anchorTtlMs = 600_000;
 
-/** Each round has keys of its own, so a soak needs no more memory than one round. */
+/**
+ * Runs rounds one at a time, and adds up their results. Each round uses keys with a prefix of its own, so its history
+ * can be checked alone and then dropped. A soak therefore needs no more memory than one round.
+ */
 export class Rounds {
+  /** Each fault of all rounds so far, with the time for which it has interrupted the writes. */
   readonly faults: FaultRow[] = [];
   private readonly scratch: Scratch;
   /** How long the clients work before each fault. */
   private readonly calmMs: number;
+  /** The failure or warning of each subject that has one. It replaces the summary that `outcomes` would report. */
   private readonly problems: Partial<Record<Subject, Outcome>> = {};
+  /**
+   * The totals of all rounds. `unknown` counts the writes whose client never learned the outcome, `changes` those that
+   * the watch has reported, and `grants` the acquisitions of the contested lock.
+   */
   private readonly counts = { rounds: 0, operations: 0, unknown: 0, changes: 0, grants: 0 };
 
   constructor(scratch: Scratch, calmMs: number) {
@@ -50,7 +76,10 @@ export class Rounds {
     };
   }
 
-  /** Never throws. */
+  /**
+   * Runs one round. It never throws: an error becomes a failure of the subject `faults`, unless the user has
+   * interrupted the check with `signal`.
+   */
   async run(progress: (text: string) => void, signal: AbortSignal): Promise<void> {
     try {
       await this.runOne(`r${this.counts.rounds + 1}-`, progress);
@@ -64,7 +93,7 @@ export class Rounds {
   private async runOne(prefix: string, progress: (text: string) => void): Promise<void> {
     const { scratch } = this;
     const [client, { signal }] = [scratch.client(), scratch];
-    // This lock is held through all faults.
+    // The round holds this lock through all faults, and checks at its end that it still has the same fencing token.
     const anchor = await client.lock(`${prefix}anchor`, { ttlMs: anchorTtlMs, signal });
     const watched = new WatchedChanges(await client.watch({ prefix, signal }));
     const load = new Workload(scratch, prefix);
@@ -83,7 +112,10 @@ export class Rounds {
     }
   }
 
-  /** The history up to a failed fault is still checked. */
+  /**
+   * Causes the faults of a round in order, and then stops the clients. If a fault can't be caused, or the group does
+   * not recover from it, this records the failure and returns, so that the history up to that moment is still checked.
+   */
   private async injectAll(load: Workload, progress: (text: string) => void): Promise<void> {
     try {
       for (const [at, kind] of faultsOfRound.entries()) {

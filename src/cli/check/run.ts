@@ -1,4 +1,11 @@
-/** Runs all steps of a check in a scratch group, and deletes that group whatever happens. */
+/**
+ * Runs all steps of a check in a scratch group, and deletes that group whatever happens.
+ *
+ * No local test reaches Cloudflare's network, so `raftctl check` gathers evidence from a real deployment. It creates a
+ * temporary group there, the scratch group, so that it can write keys and restart nodes without touching the
+ * application's data. Each step tests one thing, such as the clocks or a backup, and yields a verdict for the report.
+ * The last step runs rounds of faults (`rounds.ts`).
+ */
 
 import manifest from "../../../package.json" with { type: "json" };
 import { RaftError } from "../../client/index.ts";
@@ -24,13 +31,16 @@ import {
 
 export interface CheckPlan {
   readonly group: string;
-  /** Rounds of faults begin for this long. With 0 there is one. */
+  /**
+   * The length of a soak, which repeats the rounds of faults: new rounds begin until this time has passed. With 0, one
+   * round runs.
+   */
   readonly soakMs: number;
   /** Whether the deployment is on the Free plan, where it gets no advice to add a bucket. */
   readonly isFree?: boolean;
   /** How long the clients work before each fault. */
   readonly calmMs: number;
-  /** Texts that no result may contain. */
+  /** Tokens and other secrets. The report is meant for sharing, so each is replaced by `[secret]` there. */
   readonly secrets: readonly string[];
   /** Interrupts the check. */
   readonly signal: AbortSignal;
@@ -38,9 +48,12 @@ export interface CheckPlan {
   readonly onVerdict: (verdict: Verdict) => void;
 }
 
-/** Leaves 5 s of the two minutes for the start and the files. */
+/**
+ * The time for all steps together. The command promises that a check without a soak takes at most two minutes. Those
+ * include the cleanup, and 5 s for the start of the program and for writing the report.
+ */
 const maxStepsMs = 115_000 - maxCleanupMs;
-/** A soak begins its last round just before its time ends. */
+/** The further time that a soak gets, because it can begin its last round just before `soakMs` has passed. */
 const lastRoundMs = 60_000;
 
 export async function runCheck(deployment: CheckedDeployment, plan: CheckPlan): Promise<CheckReport> {
@@ -96,7 +109,8 @@ class CheckRun {
   private async create(): Promise<Outcome> {
     const { scratch } = this;
     try {
-      // Nothing is created unless it can be deleted.
+      // The group has no backups yet. This call tests that the deployment and the token allow the cleanup, before
+      // anything is created.
       await scratch.retry(() => scratch.deleteBackups(scratch.group, scratch.signal));
       await scratch.create();
       return passed(`${scratch.group} was created.`);
@@ -139,7 +153,10 @@ class CheckRun {
     for (const [id, outcome] of Object.entries(rounds.outcomes)) this.add(id as VerdictId, outcome);
   }
 
-  /** An interrupted step has no verdict. */
+  /**
+   * Runs one step, and adds its verdict to the report. Returns undefined and adds nothing if the user has interrupted
+   * the check, or if the time has run out in an earlier step.
+   */
   private async step(id: VerdictId, check: () => Outcome | Promise<Outcome>): Promise<Outcome["status"] | undefined> {
     const { plan, scratch } = this;
     const isInterrupted = (): boolean => plan.signal.aborted;
@@ -171,7 +188,7 @@ class CheckRun {
     this.plan.onVerdict(verdict);
   }
 
-  /** The errors of a proxy can quote the request. */
+  /** Removes the secrets from a text. The error of a proxy can quote the request, including its token. */
   private redact(text: string): string {
     const secrets = this.plan.secrets.filter((secret) => secret !== "");
     const spellings = secrets.flatMap((secret) => [secret, encodeURIComponent(secret)]);

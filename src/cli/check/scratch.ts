@@ -1,4 +1,10 @@
-/** The scratch group of a check: its clients, its creation and its deletion. */
+/**
+ * The scratch group of a check: its clients, its creation and its deletion.
+ *
+ * `raftctl check` writes keys and restarts nodes in a real deployment. So that the application's data is not affected,
+ * it works in a temporary group with a unique name, and deletes that group and its backups at the end, even after
+ * Ctrl-C. Each step of the check gets the `Scratch`, and makes its clients and its waits through it.
+ */
 
 import { connect, type Fetch, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
@@ -21,14 +27,19 @@ export interface CheckedDeployment {
 const callTimeoutMs = 15_000;
 export const maxCleanupMs = 15_000;
 const maxAttempts = 3;
-/** A request with these errors has had no effect, and a repetition would get them again. */
+/**
+ * The errors that `retry` does not retry. The request has had no effect, and a repetition would fail in the same way.
+ */
 const finalCodes = new Set(["unauthorized", "forbidden", "not_found", "misconfigured"]);
 
 export class Scratch {
   readonly deployment: CheckedDeployment;
-  /** Ends all work but the cleanup. */
+  /** Aborts on Ctrl-C, or when the time of the check is up. It ends all work but the cleanup. */
   readonly signal: AbortSignal;
-  /** Aborts when the time is up, but not on Ctrl-C. For calls that could otherwise store something after the cleanup. */
+  /**
+   * Aborts when the time is up, but not on Ctrl-C. It is for calls that store something, such as a group or a backup.
+   * If Ctrl-C abandoned such a call, the server could complete it after the cleanup, and its data would remain.
+   */
   readonly deadline: AbortSignal;
   readonly group: string;
   readonly admin: RaftAdmin;
@@ -94,7 +105,8 @@ export class Scratch {
     this.signal.throwIfAborted();
     this.created.add(group);
     try {
-      // The watch must not depend on the deployment's history.
+      // The group keeps a long history, so that the watch of a round does not depend on how much history the deployment
+      // keeps by default.
       await this.retry(() => this.admin.putGroup(group, { keep_revisions: 100_000 }, { signal: this.deadline }));
     } catch (error) {
       if (error instanceof RaftError && finalCodes.has(error.code)) this.created.delete(group);
@@ -102,7 +114,10 @@ export class Scratch {
     }
   }
 
-  /** Never throws. */
+  /**
+   * Deletes the groups that the check has created, with their backups. It never throws: the outcome says what may
+   * remain.
+   */
   async delete(): Promise<Outcome> {
     const signal = AbortSignal.timeout(maxCleanupMs);
     const groups = [...this.created];
@@ -114,14 +129,17 @@ export class Scratch {
     return failed(`Scratch data may remain: ${reasons.find((reason) => reason !== undefined) ?? ""}`, advice);
   }
 
-  /** Returns why data remains. */
+  /**
+   * Retries until the group and its backups are deleted, and then returns undefined. If `signal` aborts first, it
+   * returns the reason why data may remain.
+   */
   private async deleteOne(group: string, signal: AbortSignal): Promise<string | undefined> {
     const admin = new RaftAdmin(this.client(group));
     for (let reason = ""; ; await pause(500)) {
       if (signal.aborted) return reason;
       try {
         const { remaining } = await admin.deleteGroup(group, { signal, timeoutMs: maxCleanupMs / 3 });
-        // Afterwards, because the cron trigger may back the group up until then.
+        // The backups are deleted last, because the cron trigger may back the group up for as long as it exists.
         await this.deleteBackups(group, signal);
         if (remaining.length === 0) return undefined;
         reason = `${remaining.join(", ")} did not respond.`;

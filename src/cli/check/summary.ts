@@ -1,4 +1,4 @@
-/** The sentences and tables that the terminal and the page have in common. */
+/** The texts and tables that the terminal output and the HTML report of `raftctl check` have in common. */
 
 import { prices } from "../../support/prices.ts";
 import { formatDuration, plural } from "../terminal/format.ts";
@@ -13,7 +13,7 @@ export const statusWords: Readonly<Record<VerdictStatus, string>> = {
   unmeasured: "not measured",
 };
 
-/** A write to three nodes without batching. A read costs less. */
+/** The price of the most expensive call of the check: a write to three nodes without batching. A read costs less. */
 const dollarsPerCall = prices.workerRequest + 5 * prices.objectRequest + 15 * prices.rowWritten;
 
 /** An upper bound for three nodes, without the usage that the plan includes. */

@@ -1,8 +1,16 @@
-/** The results of a check, with the field names of its JSON. */
+/**
+ * The results of a check, with the field names of its JSON.
+ *
+ * Each step of `raftctl check` returns an `Outcome`. With the id and the title of its step, that becomes a `Verdict`,
+ * which is one line of the report.
+ */
 
 import { messageOf } from "../exit.ts";
 
-/** `skipped` does not apply to this deployment. `unmeasured` can't be measured in any. */
+/**
+ * `skipped` means that the step does not apply to this deployment, and `unmeasured` that no check can measure its
+ * subject in any deployment.
+ */
 export type VerdictStatus = "passed" | "warning" | "failed" | "skipped" | "unmeasured";
 
 export interface Outcome {

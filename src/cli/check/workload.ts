@@ -1,4 +1,11 @@
-/** Concurrent clients that record their reads, writes and locks. */
+/**
+ * Concurrent clients that record their reads, writes and locks.
+ *
+ * They run during each round of `raftctl check` (`rounds.ts`), while nodes restart. Three clients use the same two
+ * keys, and two compete for one lock. Each call is recorded with its start, its end and its result, so that the round
+ * can test the history for linearizability. A call whose outcome is unknown has the `completion` null: it may have
+ * taken effect at any later time, or never.
+ */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";
 import type { Operation } from "../../linearizability/history.ts";
@@ -24,7 +31,7 @@ export class Workload {
   readonly lockOperations: LockOperation[] = [];
   /** The acknowledged puts, in the order of their responses. */
   readonly acknowledged: { readonly invokedAtMs: number; readonly atMs: number }[] = [];
-  /** The sentence of the last call that has failed. */
+  /** The error message of the last call that has failed. */
   lastError = "";
   private readonly prefix: string;
   private readonly signal: AbortSignal;
@@ -79,7 +86,10 @@ export class Workload {
     }
   }
 
-  /** A refusal is not recorded: an earlier candidate that is just leaving the queue causes one, too. */
+  /**
+   * Tries to acquire the lock, keeps it for a moment, and releases it. A refusal is not recorded, because it does not
+   * prove that the lock had a holder: an earlier candidate that is just leaving the queue causes one, too.
+   */
   private async holdOnce(client: RaftClient, name: string, ids: Omit<LockCall, "kind">): Promise<void> {
     const { signal } = this;
     const record = (kind: LockCall["kind"], invokedAtMs: number, answer?: LockAnswer): void => {
@@ -88,7 +98,8 @@ export class Workload {
     };
     const startMs = performance.now();
     const held = await client.lock(ids.lock, { ttlMs: lockTtlMs, signal }).catch((error: unknown) => {
-      // A lock that no client knows of only keeps others out, so the history needs no record of it.
+      // The call may have acquired the lock. But no client acts as its holder, and it only keeps others out, so the
+      // history needs no record of it.
       this.noteError(error);
     });
     if (held?.held !== true) return;
@@ -98,7 +109,8 @@ export class Workload {
     const isReleased = await client.unlock(ids.lock, held, { signal }).catch((error: unknown) => {
       this.noteError(error);
     });
-    // A repetition of a release finds no holder, so only a success is a known outcome.
+    // If a retry of the release finds no holder, the first attempt may have succeeded. So only a success is a known
+    // outcome.
     record("release", releaseMs, isReleased === true ? { kind: "released" } : undefined);
     if (isReleased !== true && releaseMs > startMs + lockTtlMs) record("expire", startMs + lockTtlMs);
   }
@@ -110,7 +122,10 @@ export class Workload {
   }
 }
 
-/** Each put has a value of its own, so that a read or a change names its write. */
+/**
+ * Chooses a random call. Each put has a unique value, so that the value in a read or in a watch's change identifies its
+ * write.
+ */
 function drawCall(key: string, value: string, revision: number | undefined): KeyValueCall {
   const draw = Math.random();
   if (draw < 0.45) return { kind: "get", key };

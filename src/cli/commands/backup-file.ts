@@ -1,4 +1,11 @@
-/** Writes a backup to a file. */
+/**
+ * Writes a backup to a file.
+ *
+ * The server streams the keys of a group as an export: lines of JSON with a header, one line for each key, and a last
+ * line with the number of keys and a checksum. A backup file is one or more such exports in a row, such as one for each
+ * partition of a store. `save` checks each export as it arrives, and replaces an earlier file only when all are
+ * complete. `backup` calls it, and `restore` and `export` share the flags and helpers here.
+ */
 
 import { companionPrefixes } from "../../kv/companions.ts";
 import { Checksum } from "../../bytes/checksum.ts";
@@ -55,10 +62,11 @@ interface Selection {
   readonly revision?: number | undefined;
 }
 
+/** The last line of an export. */
 interface End {
   readonly keys: number;
   readonly content: string;
-  /** Of all lines before the last one. */
+  /** The checksum of all lines before the last one. */
   readonly checksum: string;
 }
 
@@ -90,7 +98,11 @@ async function* checkedExport(
   return { ...end, revision: Number(/"revision":(\d+)/.exec(head)?.[1]) };
 }
 
-/** Selects the results of `once`, the limits and the receipts of a prefix. Null if it has none that the token may read. */
+/**
+ * Returns the selection of a prefix's companions, or null if it has none that the token may read. Companions are the
+ * private keys below `_raft/` that belong to the prefix: the results of `once`, the counts of rate limits, and the
+ * receipts that keep a repeated transaction from running twice.
+ */
 async function companionsOf(
   { connection }: Context,
   companions: Uint8Array,
@@ -221,7 +233,10 @@ export function storeOf(group: string): string {
   return parsePartition(group)?.base ?? group;
 }
 
-/** A token with several prefixes can't list the receipts of its own transactions. */
+/**
+ * Warns that the file lacks the receipts of the token's transactions, which keep a repeated transaction from running
+ * twice. A token with several prefixes can't list its own receipts.
+ */
 export async function warnOfReceipts(
   { connection, output }: Context,
   file: "backup" | "export" = "backup",

@@ -1,4 +1,11 @@
-/** `backup`: saves a group, its partitions or all groups to a file or to the bucket of the server. */
+/**
+ * `backup`: saves a group, its partitions or all groups to a file or to the bucket of the server.
+ *
+ * A store that is too large for one group is spread over partitions, groups with names such as `shop._p4.0`. So
+ * `--group shop` can mean an ordinary group, the partitions of that name, or both. `named-groups.ts` finds out which,
+ * and a backup saves both. With `--all-groups`, the objects of the replicated classes in `RAFT_BACKUP_PLAN` are saved
+ * too.
+ */
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
@@ -40,7 +47,11 @@ function saveAllGroups(command: Command): Promise<void> {
   return inGroupsAndObjects(command, inGroups, savingObjects);
 }
 
-/** The backup of a group that awaits its restore would become the newest one, and health would no longer name the group. */
+/**
+ * Saves a group, unless health reports `awaits_restore`: the group is empty although it has a backup, as after the loss
+ * of all its nodes. A backup of that state would become the newest one, and health would no longer report that the
+ * group needs a restore.
+ */
 async function saveUnlessAwaited(context: Context): Promise<void> {
   const { connection, output } = context;
   const status = await connection
@@ -63,7 +74,10 @@ async function listName(command: Command, flags: BackupFlags): Promise<void> {
   else await forEachPartition(command, partitions, { writes: false }, (context) => listBackups(flags, context));
 }
 
-/** A script for an ordinary group expects one result on standard output, so the partitions beside it get only notes. */
+/**
+ * Saves the ordinary group and the partitions of a name. If both exist, the partitions are reported only on standard
+ * error, because a script for the ordinary group expects one result on standard output.
+ */
 async function saveNameToBucket(command: Command, flags: BackupFlags): Promise<void> {
   const { partitions, hasOwn } = await selectGroups(command, { count: flags.partitions });
   if (partitions.length === 0) return await saveToBucket(contextOf(command), false);
@@ -88,7 +102,10 @@ async function saveNameToFile(command: Command, path: string, flags: BackupFlags
   }
 }
 
-/** The partitions of an ordinary group's name get a file of their own, because a restore of one file would merge the two stores. */
+/**
+ * Saves partitions that share their name with an ordinary group. They get a second file, such as `shop.bak.partitions`,
+ * because a restore of one file with both would merge the two stores.
+ */
 async function saveBeside(
   path: string,
   flags: BackupFlags,
@@ -144,7 +161,11 @@ async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean
   else await (output.isJson ? output.json(stored) : output.line(line));
 }
 
-/** The user may have meant a subcommand or a group, or forgotten `--group`. Scripts get only a warning. */
+/**
+ * Asks before the file replaces a backup of another group or of keys that the new one lacks, as when `--group` was
+ * forgotten. It also asks about a bare word, as in `raftctl backup list`, which may be meant as a subcommand or a
+ * group. Scripts get only a warning.
+ */
 async function checkFileName(
   path: string,
   { prefix = "", yes }: BackupFlags,

@@ -1,4 +1,10 @@
-/** `check`: tests a deployment in a scratch group, and writes a report. */
+/**
+ * `check`: tests a deployment in a scratch group, and writes a report.
+ *
+ * The scratch group is a temporary group, in which the check can write keys and restart nodes without touching the
+ * application's data. This file asks for confirmation, shows the progress, and writes the report as HTML and JSON. The
+ * steps themselves are in `../check/run.ts`.
+ */
 
 import { accessSync, constants, statSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -27,6 +33,7 @@ interface CheckFlags {
 }
 
 const maxMinutes = 1440;
+/** How long the clients of the check work undisturbed before each transfer or restart. */
 const calmMs = 2000;
 const colours: Readonly<Record<VerdictStatus, Colour>> = {
   passed: "green",
@@ -87,7 +94,8 @@ async function checkDeployment(
     onProgress: (text) => {
       endProgress();
       endProgress = startElapsed(text);
-      // A log has no line that changes, and a soak would be silent.
+      // Without a terminal no progress is shown, and a run with `--minutes` would be silent all that time. So the start
+      // of each round is printed.
       if (!process.stderr.isTTY && text.includes("fault 1 ")) output.note(text.replace(/, fault.*/, ""));
     },
     onVerdict: (verdict) => {
@@ -155,7 +163,10 @@ async function printReport(report: CheckReport, output: Output): Promise<void> {
   await output.line(summaryOf(report), ({ passed: "green", failed: "red", interrupted: "yellow" } as const)[result]);
 }
 
-/** Before the check, whose results would be lost. */
+/**
+ * Throws unless the report can be written to the folder. It is called before the check, whose results would otherwise
+ * be lost.
+ */
 function requireFolder(path: string): void {
   try {
     if (!statSync(path).isDirectory()) throw new Error("it is not a folder");

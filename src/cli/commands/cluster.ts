@@ -93,7 +93,11 @@ export function addClusterCommands(program: Command): void {
     });
 }
 
-/** It comes before the change, which fails if the repair has already replaced the node. */
+/**
+ * Warns if the automatic repair is on, which replaces lost nodes. Removing a node and adding it again by hand can then
+ * leave one voter too many. The warning is printed before the change, because the change fails if the repair has
+ * already replaced the node.
+ */
 async function warnOfRepair({ connection, output }: Context): Promise<void> {
   const warning = await connection.administer((admin) => repairWarning(admin, "`raftctl members replace ID`"));
   if (warning !== null) output.note(warning, "yellow");

@@ -8,7 +8,9 @@ import type { Command } from "commander";
 import { CliError, exitCode } from "../exit.ts";
 import { runDevServer } from "./dev-server.ts";
 
-/** `src/local/dev.ts`, which is not part of this program's bundle. */
+/**
+ * The exports of `src/local/dev.ts`. That module is not part of this program's bundle, and is loaded from the project.
+ */
 interface DevModule {
   develop(flags: object): Promise<void>;
 }

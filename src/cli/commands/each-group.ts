@@ -1,4 +1,11 @@
-/** Runs an operation in one group, in the partitions of a name, or in all groups. */
+/**
+ * Runs an operation in one group, in the partitions of a name, or in all groups.
+ *
+ * Commands such as `backup`, `recover` and `members replace` use this for `--all-groups`, and for a store that is
+ * spread over several groups, its partitions. A few groups are handled at a time, and each line of output names its
+ * group. A failure in one group is printed, and the others continue. The system group, `_system`, stores the tokens and
+ * the list of all other groups.
+ */
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
@@ -98,7 +105,9 @@ function reportFailure(context: Context, error: unknown): number {
   return exitCodeOf(error);
 }
 
-/** After `work` has thrown, no further item begins. */
+/**
+ * Runs `work` for each item, a few at a time, and shows the progress. After `work` has thrown, no further item begins.
+ */
 export async function inLanes<Item>(
   items: readonly Item[],
   work: (item: Item, index: number) => Promise<void>,

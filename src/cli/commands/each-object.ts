@@ -1,4 +1,11 @@
-/** Extends `backup --all-groups` and `restore --all-groups` to the objects of the planned classes. */
+/**
+ * Extends `backup --all-groups` and `restore --all-groups` to the objects of the planned classes.
+ *
+ * A deployment can have Durable Objects of replicated classes beside the groups of its store, and a move to a new
+ * deployment must take them along. A class is planned if `RAFT_BACKUP_PLAN` lists it. `inGroupsAndObjects` first
+ * handles the groups, and then lists the objects of each planned class and runs an `Operation` on each. It also names
+ * the classes and objects that it leaves out.
+ */
 
 import type { Command } from "commander";
 import { type ObjectClasses, type ObjectPage, RaftError } from "../../client/index.ts";
@@ -29,7 +36,11 @@ interface Operation {
 
 const pageObjects = 1000;
 
-/** The notice of a change may still be on its way to the bucket, so this saves every object instead of those that wait. */
+/**
+ * Saves every object that exists, whether or not it is known to have changed. An object announces its first change
+ * after a backup with a notice in the bucket. That notice may still be on its way, so saving only the objects with a
+ * notice could miss writes.
+ */
 export const savingObjects: Operation = {
   done: "saved to the bucket",
   async run({ connection, className, object: { group, state }, options, warn }) {
@@ -57,7 +68,8 @@ async function restore({ connection, className, object, options, warn }: Visit, 
     const { group } = object;
     result = await connection.administer((admin) => admin.restoreObject(className, { group }, { ...options, time }));
   } catch (error) {
-    // An object may be younger than its first backup, or than the chosen time.
+    // A missing backup is no failure if the object has not had its first backup yet, or if it was created after the
+    // chosen time.
     const mayHaveNone = object.last_backup === null || time !== undefined;
     if (!(error instanceof RaftError) || error.code !== "not_found" || !mayHaveNone) throw error;
     warn(`is left as it is. ${messageOf(error)}`);
@@ -99,7 +111,10 @@ export async function inGroupsAndObjects(
   if (first !== undefined) throw new CliError(failures.map(messageOf).join(" "), first.exitCode, first.hint);
 }
 
-/** Returns null for a server before 0.5.0, which has no backups of objects. The groups must not depend on this call. */
+/**
+ * Lists the replicated classes. Returns null for a server before 0.5.0, which has no backups of objects. A failure is
+ * returned instead of thrown, so that the groups are still saved or restored.
+ */
 async function listClasses({ connection }: Context): Promise<ObjectClasses | CliError | null> {
   try {
     return await connection.administer((admin) => admin.listClasses());

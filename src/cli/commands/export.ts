@@ -1,4 +1,10 @@
-/** `export`: writes keys to a file. */
+/**
+ * `export`: writes keys to a file.
+ *
+ * Unlike a backup, the file is meant for other programs and for `import`, and has no revisions or checksum. By default
+ * it includes the private keys that belong to the prefix. Those are keys below `_raft/`, in which the store keeps the
+ * results of `once`, the receipts of transactions and the counts of rate limits.
+ */
 
 import { type Command, Option } from "commander";
 import { isPrivate } from "../../kv/private-keys.ts";
@@ -73,7 +79,8 @@ async function exportTo(
   let keys = 0;
   let unknown = 0;
   let privateKeys = 0;
-  // Private keys outlive a deletion of their prefix, and must not hide that the export is otherwise empty.
+  // Whether the export has a key of the prefix itself. Private keys remain when their prefix is deleted, so counting
+  // them would suppress the question before a file is emptied.
   let hasOwnKeys = false;
   const span = prefix === "" ? { all: true as const } : { prefix: toBytes(prefix) };
   let total = 0;
@@ -151,7 +158,8 @@ function csvEntry({ keyBytes, value, contentType, metadata, ttlMs }: Copy): stri
   const key = safeCell(keyBytes);
   const content = safeCell(value ?? new Uint8Array());
   const type = safeCell(toBytes(contentType));
-  // A separate encoding would need a column that few files use.
+  // The type has no column for its encoding, because few files would use it. A leading quote marks it as JSON instead,
+  // so a type that itself begins with a quote is written as JSON too.
   const typeText = type.encoding === "" && contentType.startsWith('"') ? safeJson(contentType) : type.text;
   const facts = metadata === null ? "" : safeJson(metadata);
   return csvLine([key.text, content.text, key.encoding, content.encoding, typeText, facts, String(ttlMs ?? "")]);

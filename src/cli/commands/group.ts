@@ -1,4 +1,9 @@
-/** `group`: lists, creates, changes and deletes groups. */
+/**
+ * `group`: lists, creates, changes and deletes groups.
+ *
+ * A group is one Raft cluster with its own nodes and keys, and a deployment can have many. With `--partitions`, `put`
+ * and `delete` work on all groups over which the client's `partition()` spreads one store.
+ */
 
 import { type Command, InvalidArgumentError } from "commander";
 import {
@@ -75,7 +80,8 @@ async function putGroup(name: string, flags: PutFlags, command: Command): Promis
   const keepSeconds = keep === undefined ? undefined : Math.ceil(keep / 1000);
   const settings = { nodes, keep_seconds: keepSeconds, keep_revisions: keepRevisions, max_bytes: maxBytes };
   const partitioned = partitions !== undefined;
-  // Each group gets its own connection, which would mark a second write as a retry.
+  // A `Connection` marks each write after its first one as a retry, which a group refuses if it was created after that
+  // first write. So each group gets a new connection.
   const put = (group: string): Promise<Group> =>
     contextOf(command).connection.administer((admin) => admin.putGroup(group, settings, { recreate, partitioned }));
   if (partitions === undefined) return await print(await showElapsed("changing the group", put(name)), context);

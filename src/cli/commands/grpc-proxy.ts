@@ -16,7 +16,10 @@ interface ProxyFlags {
   readonly trustedCaFile?: string;
 }
 
-/** While the store is unreachable, each call fails for the same reason. */
+/**
+ * The same problem is printed at most once in this time. While the store is unreachable, each call fails for the same
+ * reason.
+ */
 const repeatAfterMs = 10_000;
 
 export function addGrpcProxyCommand(program: Command): void {

@@ -1,4 +1,11 @@
-/** `import`: stores the keys of a file. */
+/**
+ * `import`: stores the keys of a file.
+ *
+ * The readers in `../files/` convert the file to records, each with a key, a value and its line number. If a file can
+ * be read in several ways, as when no column is called `key`, a reader throws an `OpenQuestion`. At a terminal the user
+ * answers it, and the file is read again. All records are checked before the first one is written. They are then sent
+ * in several requests, so a failure can leave a part of them stored.
+ */
 
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
@@ -27,7 +34,10 @@ interface ImportFlags extends FileChoices {
 
 /** Below the default limits of etcd and nginx. */
 const maxRequestBytes = 1_000_000;
-/** The field names and numbers of a conditional put. */
+/**
+ * The bytes of JSON that each key adds to a request beside its own data: the field names and numbers of a conditional
+ * put.
+ */
 const frameBytes = 250;
 /** The number of concurrent requests. Their keys differ, so the order does not matter. */
 const lanes = 4;
@@ -35,7 +45,10 @@ const firstRows = 10;
 /** The preview shows the last rows too, because totals and notes appear there. */
 const lastRows = 3;
 
-/** Private keys show that a file has the state of an application, whose clients may hold such numbers. */
+/**
+ * The warning for a file with private keys, those below `_raft/`. They show that the file has the state of an
+ * application, whose clients may still hold revisions of the source.
+ */
 const withoutRevisions =
   "An export has no revisions, so fencing tokens, ETags and watch ids of its source are not valid in another group. `raftctl backup` and `raftctl restore` keep them safe.";
 
@@ -109,7 +122,7 @@ export function addImportCommand(program: Command): void {
     });
 }
 
-/** The answers for a script. They store the text of the file as it is. */
+/** The answers that are assumed if the user can't be asked. They store the text of the file as it is. */
 const literalAnswers: FileChoices = { nulls: "text", columns: "plain" };
 
 /** Asks the user to resolve ambiguities of the file. If it may not ask, a question without a literal answer becomes the error. */
@@ -247,7 +260,7 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
           else kept += 1;
         }
         progress.update(stored + kept);
-        // That also ends the requests for the other lanes.
+        // All lanes share one generator of requests, and leaving the loop closes it. So the other lanes stop too.
         if (failures.length > 0) break;
       }
     };
@@ -268,7 +281,11 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
   await reportChange(context, { stored, ...(keepExisting && { kept }) }, line);
 }
 
-/** An admin's export of a prefix has receipts that a token with this prefix may not write. */
+/**
+ * Whether a write was refused because its key is the receipt of another token's transaction. An admin's export of a
+ * prefix includes such receipts, and a token that is limited to the prefix may not write them. That does not fail the
+ * import.
+ */
 function isForeignReceipt(record: FileRecord | undefined, result: boolean | RaftError): boolean {
   const isForbidden = result instanceof RaftError && result.code === "forbidden";
   return isForbidden && record !== undefined && rulesOf({ key: record.key }).access === "author";
@@ -287,7 +304,10 @@ async function write(
   return results.map((result) => (result instanceof RaftError ? result : result.kind !== "txn" || result.succeeded));
 }
 
-/** Names the first line that has failed. The other exit codes would promise that nothing was written. */
+/**
+ * Returns the error of the command, which names the first line that has failed. If keys may have been stored, it is a
+ * `PartlyDone`, because the exit codes of other errors promise that nothing was written.
+ */
 function errorOf(failures: readonly Failure[], share: string, hasStored: boolean, { connection }: Context): unknown {
   const [{ error, line } = { error: undefined }] = failures.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0));
   const mayHaveMore = failures.some((failure) => exitCodeOf(failure.error) === exitCode.ambiguous);
@@ -295,7 +315,7 @@ function errorOf(failures: readonly Failure[], share: string, hasStored: boolean
   if (!hasStored && !mayHaveMore) return error instanceof RaftError ? new RaftError(error.code, message) : error;
   const outcome = `${mayHaveMore ? "At least " : ""}${share} had been stored in ${connection.name}.`;
   const code = error instanceof RaftError ? error.code : "failed";
-  // A repetition would reach a successor of the group.
+  // If the group was deleted, a repetition could write to a new group of the same name, so it is not advised.
   return new PartlyDone(
     code,
     message,

@@ -85,7 +85,8 @@ async function hold(
   context: Context,
 ): Promise<void> {
   const interrupted = untilInterrupted();
-  // Ctrl-C ends the wait. Later it is for the command, which still needs the lock.
+  // Ctrl-C aborts this signal only during the wait for the lock. Afterwards Ctrl-C is meant for the command, which
+  // needs the lock until it has ended.
   const waiting = new AbortController();
   const stopWaiting = (): void => waiting.abort();
   interrupted.addEventListener("abort", stopWaiting);

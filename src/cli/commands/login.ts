@@ -28,7 +28,7 @@ export function addLoginCommands(program: Command): void {
       const token = flags.token ?? (flags.user === undefined ? await askForToken() : undefined);
       const path = settingsPath();
       const { servers } = readSettings(path);
-      // With a new token, later commands must not go to another group.
+      // A login that only replaces the token keeps the stored group, so that later commands do not go to another one.
       const group = flags.group ?? servers[url]?.group;
       const server: ServerSettings = { token, group, user: flags.user, etcd: flags.etcd };
       warnOfExposure({ ...server, url });

@@ -1,4 +1,11 @@
-/** Finds the groups that a name on the command line stands for. */
+/**
+ * Finds the groups that a name on the command line stands for.
+ *
+ * A store that is too large for one group is spread over partitions, groups with names such as `shop._p4.0` to
+ * `shop._p4.3`. An ordinary group `shop` can exist beside them, with other data. So `--group shop` can mean either, and
+ * `backup`, `restore`, `export` and `status` ask here. The answer comes from the directory, which is the list of all
+ * groups in the system group `_system`.
+ */
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
@@ -26,7 +33,10 @@ export function addPartitionsFlag(command: Command): Command {
   );
 }
 
-/** Asks the directory, and so creates no group. Null if that fails. */
+/**
+ * Returns the groups with the context's name, or null if they can't be listed. It asks the directory, because a request
+ * to a group that does not exist could create it.
+ */
 export async function lookUp(context: Context, deleted = false): Promise<NamedGroups | null> {
   const { connection, output } = context;
   const name = connection.group;
@@ -85,8 +95,9 @@ export async function selectGroups(
 }
 
 /**
- * The partitions that a command is to work on. Empty if it means one group. An ordinary group that is in use keeps its name, so
- * that a script for that group never rolls the partitions back.
+ * Returns the partitions that a command is to work on, or none if it means one group. If an ordinary group of that name
+ * is in use, the name means that group unless `--partitions` is given. Otherwise a script that was written for the
+ * ordinary group could roll the partitions back.
  */
 export async function partitionsOf(command: Command, choice: Choice): Promise<readonly string[]> {
   const { partitions, hasOwn } = await selectGroups(command, choice);
@@ -99,7 +110,10 @@ export async function partitionsOf(command: Command, choice: Choice): Promise<re
   return [];
 }
 
-/** `default` always exists, and a mistaken read creates any other group. One whose keys were all deleted still has backups. */
+/**
+ * Whether a group has keys, or a backup of any write. That it exists shows nothing: `default` always exists, and a
+ * mistaken read creates any other group. A group whose keys were all deleted is still in use if it has backups.
+ */
 export async function isInUse({ connection }: Context): Promise<boolean> {
   try {
     if ((await connection.run((store) => store.count({ all: true }, {}))) > 0) return true;
@@ -126,7 +140,10 @@ export async function sourcesOf(command: Command): Promise<readonly Context[]> {
   return partitions.length === 0 ? [contextOf(command)] : partitions.map((group) => contextOf(command, group));
 }
 
-/** Only the first revision is the same state in all partitions. */
+/**
+ * Throws if `--revision` is given for several partitions. Each counts its own revisions, so only the first revision
+ * means the same state in all of them.
+ */
 export function refuseRevision(partitions: readonly string[], revision = 0): void {
   if (partitions.length <= 1 || revision <= 1) return;
   const hint = `Omit --revision, or select one partition, as in --group ${partitions[0]}.`;

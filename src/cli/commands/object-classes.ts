@@ -1,11 +1,20 @@
-/** The replicated classes of a Worker, which commands report in place of a missing key-value store. */
+/**
+ * The replicated classes of a Worker, which commands report in place of a missing key-value store.
+ *
+ * A Worker can use this package only to replicate its own Durable Object classes, and then has no key-value store.
+ * `status` and `login` would fail there, so they ask for the classes instead. `objects` and the backups of all groups
+ * print classes with the same functions.
+ */
 
 import { type ObjectClasses, type ObjectIdentity, RaftError } from "../../client/index.ts";
 import type { Connection } from "../connection.ts";
 import { formatCount, plural } from "../terminal/format.ts";
 import type { Output } from "../terminal/output.ts";
 
-/** A Worker can't list the objects of a class, so no count can show these. */
+/**
+ * A Worker can't list the objects of a class. It knows only those that have registered in the bucket, so no count can
+ * show the others.
+ */
 const uncounted =
   "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.";
 

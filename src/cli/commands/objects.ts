@@ -1,4 +1,10 @@
-/** `objects`: lists, shows, backs up and restores the objects of replicated classes. */
+/**
+ * `objects`: lists, shows, backs up and restores the objects of replicated classes.
+ *
+ * A replicated class is a Durable Object class of the application that runs on Raft, with one group of nodes for each
+ * object. These commands select an object by the binding of its class and by its name. Backups of objects are in the
+ * server's bucket, and the server does the work.
+ */
 
 import type { Command } from "commander";
 import type { ObjectBackup, ObjectChoice, ObjectState } from "../../client/index.ts";
@@ -67,7 +73,10 @@ export function addObjectsCommand(program: Command): void {
     .option("-y, --yes", "do not ask");
 }
 
-/** `RAFT_GROUP` and the group of a login belong to the store, so only the flag selects an object. */
+/**
+ * An object without a name is selected by its group, but only through the flag `--group`. `RAFT_GROUP` and the group of
+ * a login name a group of the key-value store.
+ */
 function targetOf(className: string, name: string | undefined, command: Command): Target {
   const { group, timeout } = command.optsWithGlobals<{ group?: string; timeout?: number }>();
   const object = name ?? (group === undefined ? undefined : { group });
@@ -161,7 +170,10 @@ async function backUp({ connection, output, className, object, options }: Target
   else await output.line(`${titleOf(result)} saved as backup ${result.backup.id}, ${sizeOf(result.backup.size_bytes)}`);
 }
 
-/** The cron trigger may save the damaged data while the question is open, so the request names the confirmed backup. */
+/**
+ * Asks for confirmation, and restores. The request names the id of the backup that the user has confirmed. "The last
+ * backup" could be another one by then, because the cron trigger may save the damaged data while the question is open.
+ */
 async function restore(target: Target, flags: RestoreFlags): Promise<void> {
   const { connection, output, className, object, options } = target;
   const state = await readState(target);
@@ -184,8 +196,10 @@ async function restore(target: Target, flags: RestoreFlags): Promise<void> {
 }
 
 /**
- * A restore first saves what it replaces. Only its id selects such a backup, or repeating a command would undo it. Returns
- * undefined if all candidates come from other deployments, because only the server can distinguish a predecessor from a preview.
+ * Chooses the backup with this id, or else the last one up to `time`. Each restore first saves the data that it
+ * replaces. Such a backup is chosen only by its id, because repeating a restore would otherwise undo it. Returns
+ * undefined if all candidates come from other deployments, because only the server can tell whether that deployment is
+ * a predecessor of this one or a preview.
  */
 function chooseBackup(state: ObjectState, id?: string, time?: string): ObjectBackup | undefined {
   const untilMs = time === undefined ? Infinity : Date.parse(time);

@@ -1,4 +1,11 @@
-/** `recover`: restarts groups that have lost their majority, and gives them new nodes. */
+/**
+ * `recover`: restarts groups that have lost their majority, and gives them new nodes.
+ *
+ * A group that has lost most of its voters for good can never elect a leader again. A recovery makes one surviving node
+ * its only member, which can lose committed writes that this node lacks. So the command first makes sure that no
+ * majority responds, and then looks for the survivor with the newest log. With `--add` it adds new voters afterwards.
+ * It can be repeated after an interruption.
+ */
 
 import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
@@ -17,9 +24,15 @@ interface RecoverFlags extends GroupFlags {
 }
 
 const nothingToRecover = "a majority responds, so there is nothing to recover";
-/** In a sick region about every second call for a status fails or is late. */
+/**
+ * How many statuses in a row must lack a majority before a group counts as lost. In a degraded region about every
+ * second call for a status fails or is late, so a single status often misses a voter that works.
+ */
 const maxLooks = 8;
-/** With less, the server refuses a recovery while most voters respond. */
+/**
+ * The timeout for the recovery of a stalled group, which has no leader although most voters respond. With a shorter
+ * timeout, the server refuses to recover such a group.
+ */
 const stalledTimeoutMs = 30_000;
 
 export function addRecoverCommand(program: Command): void {
@@ -68,8 +81,9 @@ export function survivorsOf(
   const alive = nodes.filter(({ reachable, standing }) => reachable && standing === "member");
   const voters = nodes.filter(({ member }) => member === "voter");
   const responding = voters.filter((voter) => alive.includes(voter)).length;
-  // A change of members needs majorities of the old and of the new voters, and the status does not tell them apart.
-  // Founders that have lost their storage wait for the others.
+  // A group can be stalled although most voters respond. In a joint configuration it needs majorities of both the old
+  // and the new voters, and the status does not tell them apart. And if the original nodes that respond have lost their
+  // storage, they wait for the others.
   const isStalled =
     (joint || alive.every(({ log }) => log?.last_index === 0)) && leader === null && responding < voters.length;
   if (2 * responding > voters.length && !isStalled) return null;
@@ -124,7 +138,8 @@ async function recoverGroup(
     const line = `would recover from ${first}, drop ${dropped.join(", ")}${adding}`;
     return await reportStep(context, { step: "planned", node: first, dropped, regions: flags.add ?? [] }, line);
   }
-  // The status waits only briefly for each node. The server then looks for a majority again.
+  // The status has waited only briefly for each node. Before it recovers, the server looks for a majority itself, and
+  // refuses with `group_alive` if it finds one.
   const isStalled = state.joint || 2 * survivors.length > state.nodes.length;
   const timeoutMs = isStalled ? Math.max(connection.timeoutMs, stalledTimeoutMs) : undefined;
   const recover = node === undefined ? recoverFromBest : recoverFrom;
@@ -139,7 +154,10 @@ async function recoverGroup(
   if (flags.add !== undefined) await addVoters(context, result.group_id, flags);
 }
 
-/** The server may find later members than the status has shown. The next status then shows them. */
+/**
+ * Recovers from one of the candidates. The server may know of members that joined later than those in the status, and
+ * refuse because of them. The next status then shows these members, and the recovery is tried again with them.
+ */
 async function recoverFromBest(
   context: Context,
   candidates: readonly string[],
@@ -156,7 +174,10 @@ async function recoverFromBest(
   }
 }
 
-/** The longest log need not be the newest. The server knows the terms, and refuses all survivors but the right one. */
+/**
+ * Tries the candidates in order. They are sorted by the length of their logs, but the longest log need not be the
+ * newest. The server knows the terms, and refuses all survivors but the right one.
+ */
 async function recoverFrom(context: Context, candidates: readonly string[], options: ForceOptions): Promise<Recovery> {
   const [node = "", ...others] = candidates;
   try {
@@ -167,7 +188,10 @@ async function recoverFrom(context: Context, candidates: readonly string[], opti
   }
 }
 
-/** The ids contain the time of the recovery. So they name new objects, and a repeated command finds them. */
+/**
+ * Adds a voter in each region of `--add`. Their ids contain the generation of the group, which is the time of its
+ * recovery. So they name Durable Objects that were never used before, and a repeated command computes the same ids.
+ */
 async function addVoters(context: Context, groupId: string | null, { add = [], dryRun }: RecoverFlags): Promise<void> {
   const generation = recoveryOf(groupId);
   if (generation === null) return await reportStep(context, { step: "none" }, "its one voter responds");

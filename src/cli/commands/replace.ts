@@ -70,7 +70,8 @@ export function movesOutOf(members: readonly Member[], region: string, to: reado
   const taken = voters.map(({ location_hint: hint }) => hint);
   const votersIn = (hint: string): number => taken.filter((one) => one === hint).length;
   const inRegion = [...new Set([...voters, ...members])].filter(({ location_hint: hint }) => hint === region);
-  // The learner of an interrupted command is removed with the move of its predecessor.
+  // An interrupted command can leave a learner that was meant to replace a node. It needs no move of its own, because
+  // the move of that node removes it.
   const isLeftOver = (member: Member): boolean =>
     member.role === "learner" && inRegion.some(({ id }) => findSuccessor(members, id) === member);
   return inRegion

@@ -65,7 +65,10 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
   return { ...Object.fromEntries(await Promise.all(asked)), classes };
 }
 
-/** A sentence in a status can quote the error of a node, and that can quote data. The codes beside it say what is wrong. */
+/**
+ * Removes all free text from a status. A message there can quote the error of a node, and that error can quote data.
+ * The codes beside the messages say what is wrong.
+ */
 function withoutMessages(status: object): unknown {
   const isMessage = (name: string, value: unknown): boolean =>
     typeof value === "string" && name !== "version" && (name === "problem" || /\s/.test(value));

@@ -1,4 +1,14 @@
-/** `restore`: writes a file or a state from the bucket to a group, to its partitions, or to all groups. */
+/**
+ * `restore`: writes a file or a state from the bucket to a group, to its partitions, or to all groups.
+ *
+ * The server writes the keys. This file decides from the command line which groups are the source and the target, and
+ * asks or warns where the user may have meant others, because a restore overwrites data. The source is a file
+ * (`../restore/file-restore.ts`), or else the backup of `--group` in the server's R2 bucket.
+ *
+ * A store can be spread over partitions, groups with names such as `shop._p4.0`, and an ordinary group `shop` can exist
+ * beside them. A tenant is a name that the application passes to the client's `partition()`, and that name decides in
+ * which partition its keys are. Each restore has an id, with which `--continue` resumes it.
+ */
 
 import { randomUUID } from "node:crypto";
 import { fstatSync } from "node:fs";
@@ -32,7 +42,10 @@ import {
 import { warnOfLeftReceipts } from "../restore/left-receipts.ts";
 import { partitionNames } from "./partitions.ts";
 
-/** ssh and CI give each command a pipe, which may stay open without data. */
+/**
+ * How long `checkIgnoredInput` waits for data on standard input. ssh and CI give each command a pipe, which may stay
+ * open without data.
+ */
 const inputWaitMs = 1000;
 
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
@@ -105,6 +118,7 @@ async function abandon(command: Command, flags: RestoreFlags): Promise<void> {
   await reportChange(target, { abandoned }, `${plural(abandoned, "unfinished restore")} abandoned`);
 }
 
+/** Whether `--group` is on the command line, and does not come from a variable or a login. */
 function namesSource(command: Command): boolean {
   return command.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
 }
@@ -168,7 +182,11 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
   await reportRestore(await restoreFromBucket(id, flags, source), flags, target);
 }
 
-/** An ordinary group that is in use can be the source, as when it has outgrown itself. A target with partitions always means them. */
+/**
+ * Restores the keys of one tenant, from its partition of the source into its partition of the target. If an ordinary
+ * group of the source's name is in use, that group is the source, as when a store has outgrown one group and moves into
+ * partitions. If the target's name has partitions, it always means them.
+ */
 async function restoreTenant(
   command: Command,
   id: string,
@@ -191,7 +209,7 @@ async function restoreTenant(
     const hint = hasOwn
       ? `To restore from its partitions, add --partitions ${partitions.length}.`
       : "--partitions selects the source. To restore from the ordinary group, omit it.";
-    // The first attempt has passed this check, and a later backup may lack the keys.
+    // With `--continue`, the first attempt has already passed this check, and a later backup may lack the keys.
     const isChecked = flags.allowEmpty === true || flags.continue !== undefined;
     if (!isChecked && (await lacksKeys(restore({ ...flags, exact: false, dryRun: true })))) {
       throw new CliError(`The backup of ${from.connection.group} has no such keys.`, exitCode.unmet, hint);
@@ -204,7 +222,11 @@ async function restoreTenant(
   to.output.note(`into ${targets.length > 0 ? "the partition" : "the group"} ${to.connection.group}`);
 }
 
-/** The refusal of a dry run would advise dry runs, so the restore itself reports that its state is ambiguous or missing. */
+/**
+ * Whether a dry run has found no keys in the backup. Returns false if the server refuses the dry run because the state
+ * is ambiguous or missing. The commands that this refusal advises would be dry runs too, so the restore itself is left
+ * to report it.
+ */
 async function lacksKeys(preview: Promise<ImportResult>): Promise<boolean> {
   try {
     return !hasKeys(await preview);
@@ -214,7 +236,10 @@ async function lacksKeys(preview: Promise<ImportResult>): Promise<boolean> {
   }
 }
 
-/** Without the list of groups, the keys could go into an ordinary group that the application never reads. */
+/**
+ * Returns the partitions of the target, and throws if the groups can't be listed. Assuming that there are none could
+ * put the keys into an ordinary group that the application never reads.
+ */
 async function partitionsOfTarget(target: Context): Promise<readonly string[]> {
   const named = await lookUp(target);
   if (named !== null) return named.partitions;
@@ -228,8 +253,10 @@ async function partitionsOfTarget(target: Context): Promise<readonly string[]> {
 }
 
 /**
- * Only the application knows which tenant a key belongs to, and it never finds a key in the partition of another. So the user must
- * name the tenant in the target, unless the keys keep a prefix that has its name.
+ * Throws if the keys could end up in the wrong partition. Suppose that `acme/` is restored as `globex/`. The
+ * application looks for those keys only in the partition of `globex`, and only it knows which tenant a key belongs to.
+ * So the user must name the tenant in the target with `--into-tenant`, unless the keys keep a prefix that contains the
+ * name in `--tenant`.
  */
 function requireTenant({ tenant, intoTenant, only, prefix = only }: RestoreFlags): void {
   if (only === undefined || intoTenant !== undefined) return;
@@ -255,7 +282,10 @@ function segmentsOf(text: string): string {
   return `/${text.replaceAll(":", "/")}/`;
 }
 
-/** The groups that take this many partitions, which need not exist yet. Null if the target is one group that is in use. */
+/**
+ * Returns the names of the groups that receive `count` partitions. They need not exist yet. Returns null if the target
+ * is a single partition, or an ordinary group that is in use.
+ */
 async function targetPartitions(target: Context, count: number): Promise<readonly string[] | null> {
   const { group = "" } = target.connection;
   if (parsePartition(group) !== null) return null;
@@ -282,7 +312,8 @@ async function restorePartitions(
 ): Promise<void> {
   const restoreOne = (index: number, own: RestoreFlags): Promise<ImportResult> =>
     restoreFromBucket(id, { ...own, into: targets[index] }, contextOf(command, sources[index]));
-  // An empty partition is normal. Only a state without any keys suggests a wrong name or time, which the server then refuses.
+  // The server refuses `--exact` for a backup without keys, because that suggests a wrong name or time. But an empty
+  // partition is normal. So if a dry run finds keys in any partition, the others may be empty.
   let { allowEmpty = false } = flags;
   for (const index of flags.exact === true ? sources.keys() : []) {
     allowEmpty ||= await restoreOne(index, { ...flags, exact: false, dryRun: true }).then(hasKeys, (error: unknown) => {
@@ -347,8 +378,9 @@ async function restoreFile(command: Command, file: string, id: string, flags: Re
 }
 
 /**
- * Null if the file goes into one group. A script may put the backups of partitions into any group, so only a file that fits the
- * target replaces keys of its partitions without `--partitions`.
+ * Returns the partitions that receive a backup file of partitions, or null if all its keys go into one group. A script
+ * may put such a file into any single group. So without `--partitions`, the file replaces keys of the target's
+ * partitions only if it has each of them, and no ordinary group of that name is in use.
  */
 async function targetsOfParts(
   target: Context,
@@ -401,7 +433,11 @@ async function restoreParts(
   }
 }
 
-/** The user may have forgotten the `-`. The input may also belong to a loop over groups, so only a rollback reads it. */
+/**
+ * Warns or throws if a restore from the bucket has something on standard input, because the user may have forgotten the
+ * `-` that reads a file from there. The input may also belong to a shell loop over groups, and reading it would take
+ * the loop's lines. So a pipe is read only for a rollback with `--exact`.
+ */
 async function checkIgnoredInput(
   { exact = false }: RestoreFlags,
   isNamed: boolean,
@@ -424,7 +460,10 @@ function checkUnnamedSource({ connection: { group }, output }: Context, target: 
   output.note(`The source is the backup of ${group} in the bucket, since no file and no --group is named.`, "yellow");
 }
 
-/** The user may expect a backup to return to its own group. Scripts rely on the default, so they get only a warning. */
+/**
+ * Asks if the file is the backup of another group than the default target, because the user may expect a backup to
+ * return to its own group. Scripts rely on the default, so they get only a warning.
+ */
 async function checkUnnamedTarget(
   path: string,
   { dryRun, yes }: RestoreFlags,

@@ -1,4 +1,10 @@
-/** `status` and `endpoint`: show the state of a group's nodes, live on a terminal. */
+/**
+ * `status` and `endpoint`: show the state of a group's nodes, live on a terminal.
+ *
+ * `status` has three forms: the nodes of one group, one line for each partition of a partitioned store, and with
+ * `--all` one line for each group of the deployment. Tables go to standard output. Findings, the problems that the
+ * server reports with advice, go to standard error. `endpoint` has the two subcommands of etcdctl.
+ */
 
 import { type Command, Option } from "commander";
 import type { DeploymentHealth, Finding } from "../../client/index.ts";
@@ -20,7 +26,10 @@ interface StatusFlags {
   readonly interval: number;
 }
 
-/** The most that the server allows. It asks groups for half of this time. */
+/**
+ * The default timeout of `status --all`, which is the longest that the server allows. The server spends half of this
+ * time on asking the groups.
+ */
 const surveyTimeoutMs = 60_000;
 
 export function addStatusCommands(program: Command): void {
@@ -80,7 +89,7 @@ async function printStatus({ connection, output }: Context): Promise<void> {
   if (output.isJson) await output.json(status.response);
   else {
     await output.table(rowsOf(status));
-    // Programs read the table, so sentences go to standard error.
+    // Programs read the table, so messages go to standard error.
     for (const one of status.health?.findings ?? []) output.note(messageOf(one), colourOf(one));
     if (output.isTerminal) for (const note of factsOf(status)) output.note(note);
   }
@@ -183,7 +192,7 @@ function ago(ms: number | null): string {
   return ms === null ? "–" : ms < 2000 ? "just now" : `${formatDuration(ms)} ago`;
 }
 
-/** The sentences about a group that are not warnings. */
+/** The messages about a group that are not warnings. */
 function factsOf({ health, backup, nodes, leaderChange }: ClusterStatus): string[] {
   if (health === undefined) return [];
   const versions = [...new Set(nodes.flatMap(({ version }) => version ?? []))];

@@ -130,12 +130,19 @@ export function addTokenCommand(program: Command): void {
   for (const command of [update, rotate, revoke]) command.option("--disconnect", "also close its open connections now");
 }
 
-/** The server's time limit decides how many groups a disconnection reaches. */
+/**
+ * With `--disconnect`, the server closes the token's connections group by group until its time is up. So the request
+ * passes on `--timeout`.
+ */
 function optionsOf({ disconnect }: Disconnecting, { connection }: Context): DisconnectOptions {
   return disconnect === true ? { disconnect, timeoutMs: connection.timeoutMs } : {};
 }
 
-/** @param command disconnects again and changes nothing else */
+/**
+ * Throws if `--disconnect` has not reached all groups.
+ *
+ * @param command a command for the hint, which disconnects again and changes nothing else
+ */
 function requireDisconnected({ unreached = [] }: Disconnection, command: string): void {
   if (unreached.length === 0) return;
   const message = `The token may still have connections to ${unreached.join(", ")}.`;
@@ -181,7 +188,10 @@ function addRightsOptions(command: Command): void {
     .option("--max-requests <count>", "requests per second; 0: no limit", parseCount);
 }
 
-/** `--groups` takes patterns and lists, but a prefix is taken literally. */
+/**
+ * Prints the server's warning, and warns of a prefix with `*` or a comma. `--groups` takes patterns and lists, so a
+ * user may expect the same of `--prefix`, which is taken literally.
+ */
 function warn({ prefixes, warning }: Token, { output }: Context): void {
   if (warning !== undefined) output.note(warning, "yellow");
   for (const text of prefixes.filter((one) => /[*,]/.test(one) && warning?.includes(one) !== true)) {

@@ -1,4 +1,10 @@
-/** `txn`: changes several keys at once, if conditions hold. */
+/**
+ * `txn`: changes several keys at once, if conditions hold.
+ *
+ * The transaction comes from standard input. It is either the three parts of `etcdctl txn`, which `../txn-text.ts`
+ * parses, or JSON for the HTTP API, which is passed on as it is. In both forms the command asks or warns before a
+ * transaction that can delete all keys.
+ */
 
 import type { Command } from "commander";
 import { decoded, jsonWith } from "../../client/transport/http.ts";
@@ -28,7 +34,7 @@ export function addTxnCommand(program: Command): void {
     .option("--yes", "do not ask or warn before all keys or a range are deleted")
     .action(async ({ interactive, fail, yes = false }: TxnFlags) => {
       const context = contextOf(txn);
-      // A pipe has all parts at once.
+      // `--interactive` asks for each part only at a terminal. A pipe delivers all parts at once.
       const text = interactive === true && process.stdin.isTTY ? undefined : await readText();
       const succeeded =
         text?.trimStart().startsWith("{") === true
@@ -75,7 +81,10 @@ function deletesAllKeys(body: string): boolean {
   }
 }
 
-/** The parts of a transaction that can delete. Its branches have several names. */
+/**
+ * The parts of a transaction's JSON that can delete. The API accepts several names for each branch, so any field can be
+ * one.
+ */
 type JsonTxn = Readonly<Record<string, readonly { readonly txn?: JsonTxn; readonly delete?: JsonSpan }[] | null>>;
 
 interface JsonSpan {

@@ -10,7 +10,11 @@ import type { Change } from "../../client/index.ts";
 import type { SpanFlags } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 
-/** @param line all words of the command line, because commander drops the `--` */
+/**
+ * Divides the operands of `watch` into its keys and its command.
+ *
+ * @param line all words of the command line, because commander drops the `--`
+ */
 export function splitOperands(
   operands: readonly string[],
   line: readonly string[],

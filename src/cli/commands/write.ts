@@ -98,7 +98,7 @@ export function addWriteCommands(program: Command): void {
         }
         const before = previous !== null && { previous: entryJson(previous) };
         const result = { revision, version, ...(lease !== null && { lease }), ...before };
-        // A new key overwrites nothing.
+        // `reportChange` also names the group in which data was overwritten. A new key has overwritten nothing.
         if (version > 1 || output.isJson) await reportChange(context, result, `OK, revision ${revision}`);
         else await output.line(`OK, revision ${revision}`);
         if (previous !== null && !output.isJson) await printEntry(previous, context);
@@ -208,7 +208,8 @@ async function takeEntry(key: Uint8Array, store: Store): Promise<Taken> {
   } catch (error) {
     if (!(error instanceof RaftError) || error.code !== "answer_too_large" || error.ambiguous) throw error;
   }
-  // The store remembers the result of a write for retries, and the largest values do not fit.
+  // The store remembers the result of a write for retries, and the largest values do not fit into that result. So such
+  // a value is read first, and then deleted if it is unchanged.
   const read = await store.txn({ success: [{ get: { key } }] });
   const entry = read.results[0]?.entries[0];
   if (entry === undefined) return { entry, revision: read.revision };
@@ -229,7 +230,10 @@ async function putBack(entry: Entry, deletion: number, store: Store): Promise<st
   }
 }
 
-/** This process may have the last copy of the entry. Only the user can open the new folder. */
+/**
+ * Saves an entry that `take` has deleted to a temporary file, and returns a message that names the file. This process
+ * may have the last copy of the entry. Only the user can open the new folder.
+ */
 function rescue(entry: Entry): string {
   try {
     const path = join(mkdtempSync(join(tmpdir(), "raftctl-")), "taken.ndjson");
@@ -241,7 +245,10 @@ function rescue(entry: Entry): string {
   }
 }
 
-/** Users of `rm` and Redis expect a list of keys. Scripts rely on the range, so they get only a warning. */
+/**
+ * Asks before `del A B` deletes all keys from A up to B, because users of `rm` and Redis expect it to delete two keys.
+ * Scripts rely on the range, so they get only a warning.
+ */
 async function confirmRange(
   span: Span,
   { yes }: DeleteFlags,
@@ -258,7 +265,10 @@ async function confirmRange(
   await confirm(`${meaning}: ${plural(count, "key")} of ${connection.name}.`, yes);
 }
 
-/** `echo 5 | raftctl put` stores a newline, which no output shows. */
+/**
+ * Adds the cause to an error `not_a_number` if the value is a number with whitespace around it. `echo 5 | raftctl put`
+ * stores a newline, which no output shows.
+ */
 async function explainNumber(error: unknown, store: Store, key: Uint8Array): Promise<unknown> {
   if (!(error instanceof RaftError) || error.code !== "not_a_number") return error;
   const { results } = await store.txn({ success: [{ get: { key } }] });

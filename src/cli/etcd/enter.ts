@@ -1,4 +1,10 @@
-/** Takes a lock or campaigns over etcd's API. */
+/**
+ * Acquires a lock, or the leadership of an election, over etcd's API.
+ *
+ * Each candidate has a key in a queue, and the oldest key wins. etcd's API keeps the queue of `job` below `job/`, and
+ * durable-raft's HTTP API keeps it below `locks/job/`. If the server is durable-raft, a holder of only one of them
+ * would not exclude the clients of the other API. So `EtcdStore` then enters both queues.
+ */
 
 import { RaftError } from "../../client/index.ts";
 import { behind, type Candidacy, type Store, type Won } from "../store.ts";
@@ -11,7 +17,7 @@ interface HeldResponse {
   readonly leader?: { readonly key?: string };
 }
 
-/** The time allowed for acquiring a free lock. */
+/** The shortest wait for a response, even with `--wait 0`. Acquiring a free lock takes time too. */
 const minWaitMs = 2000;
 const maxTimerMs = 2 ** 31 - 1;
 /** The HTTP API has no lock with a longer name. */

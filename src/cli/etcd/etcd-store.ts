@@ -1,4 +1,11 @@
-/** The store of an etcd server, over its JSON gateway. */
+/**
+ * The store of an etcd server, over its JSON gateway.
+ *
+ * It implements `Store`, which documents the methods, so that raftctl's commands for keys, leases and locks also work
+ * with etcd. `Connection.run` chooses it for `--etcd` or `--user`, or when the server turns out to be etcd. The server
+ * can also be durable-raft, which serves etcd's API too. What etcd lacks is emulated where possible, such as a TTL by a
+ * new lease.
+ */
 
 import {
   type Change,
@@ -48,6 +55,7 @@ const firstPageEntries = 100;
 const maxPageEntries = 10_000;
 /** The target size of a page, estimated from the previous page. */
 const pageBytes = 4 << 20;
+/** A watch of past changes ends after this long without a message, because etcd does not mark the last one. */
 const silenceMs = 1000;
 
 interface WatchResponse {
@@ -95,7 +103,8 @@ export class EtcdStore implements Store {
       const last = kvs.at(-1);
       if (!more || last === undefined) return;
       left -= kvs.length;
-      // The header has the latest revision, even if the page shows an earlier one.
+      // All further pages are read at the revision of the first one. Later headers can't replace it, because a header
+      // has the latest revision even if its page shows an earlier one.
       revision ||= Number(header?.revision ?? 0);
       if (reverse) range_end = last.key;
       else key = encode(Buffer.concat([decode(last.key), Uint8Array.of(0)]));
@@ -162,7 +171,8 @@ export class EtcdStore implements Store {
       if (!lifetimes.has(lease)) {
         // A lease that has ended has a TTL of -1, and one in its last second has none.
         const { TTL = "1" } = await this.gateway.call<LeaseResponse>("lease/timetolive", { ID: lease });
-        // At an earlier revision it may have had any time left.
+        // If the lease has ended and the keys are read at an earlier revision, the time that it had left then is
+        // unknown.
         lifetimes.set(lease, Number(TTL) < 0 && (revision ?? 0) > 0 ? null : Math.max(0, Number(TTL)) * 1000);
       }
       yield { ...entry, ttlMs: lifetimes.get(lease) ?? null };

@@ -1,4 +1,11 @@
-/** Calls etcd's JSON gateway. */
+/**
+ * Calls etcd's JSON gateway.
+ *
+ * The gateway serves each method of etcd's gRPC API as a POST below `/v3/`. `EtcdStore` sends all its calls through
+ * this class, which signs in first if there is a user. Failures become a `RaftError` with the code of the equivalent
+ * error in durable-raft, so that commands handle both servers alike. Such an error is `ambiguous` if a write may have
+ * taken effect.
+ */
 
 import { RaftError } from "../../client/index.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -101,7 +108,10 @@ export class EtcdGateway {
     }
   }
 
-  /** A proxy can also respond with status 200. etcd sends a header, in a stream within `result`, except after a transfer. */
+  /**
+   * Parses a response, and throws unless it comes from etcd, because a proxy can also respond with status 200. Each
+   * response of etcd has a `header`, which in a stream is inside `result`. Only that of a leadership transfer has none.
+   */
   private decode(path: string, text: string, writes: boolean): unknown {
     const json = parse(text) as (Json & Refusal) | null | undefined;
     const isBare = path === "maintenance/transfer-leadership" && typeof json === "object";

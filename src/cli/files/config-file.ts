@@ -1,4 +1,11 @@
-/** Reads YAML, TOML and Java properties, and keeps the spelling of values on which readers disagree, such as `no`. */
+/**
+ * Reads YAML, TOML and Java properties, and keeps the spelling of values on which readers disagree, such as `no`.
+ *
+ * `raftctl import` stores each top-level setting of such a file as a key. A setting's value is stored as its text, or
+ * as JSON if it is a list or a mapping. The usual parsers would change values: some read `no` as false, and long
+ * numbers lose digits. So each format is parsed into a tree of `Value`, whose scalars are JSON that is built from the
+ * source text. `json-file.ts` then makes the records.
+ */
 
 import { type Pair, parseLines } from "dot-properties";
 import { type AST, getStaticTOMLValue, ParseError, parseTOML } from "toml-eslint-parser";
@@ -19,7 +26,8 @@ interface Value {
 export function readYaml(text: string, choices: FileChoices): FileRecord[] {
   const lineCounter = new LineCounter();
   const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
-  // This schema leaves all scalars as text. The library's search for duplicates takes quadratic time.
+  // The failsafe schema leaves all scalars as text. The library's search for duplicate keys takes quadratic time, so
+  // `yamlValue` finds them instead.
   const options = { schema: "failsafe", resolveKnownTags: false, uniqueKeys: false, prettyErrors: false, lineCounter };
   return parseAllDocuments(withNewlines(text), options).flatMap(({ contents, errors: [error] }, at) => {
     if (error !== undefined) throw wrongFile(lineAt(error.pos[0]), `This is not valid YAML: ${error.message}.`);
@@ -166,7 +174,7 @@ function recordsOf(root: Value, choices: FileChoices): FileRecord[] {
   return readPairs(parts, choices);
 }
 
-/** The key of an entry is a name, even if it reads `TRUE`. */
+/** Keeps the spelling of an entry's `key` field. A key such as `TRUE` is a name, and must not become `true`. */
 function withKeyAsWritten(entry: Value, { key: field = "key" }: FileChoices): Value {
   const key = entry.content instanceof Map ? entry.content.get(field) : undefined;
   if (key?.word === undefined) return entry;

@@ -4,7 +4,11 @@ import { toBytes } from "../bytes.ts";
 import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./record.ts";
 
 const blank = /(?:[^\S\n]*(?:#[^\n]*)?\n)*/y;
-/** The value is in quotes, which can span lines, or ends with its line. The first quote of `"#fff"` ends no value. */
+/**
+ * Matches `NAME=value`. The value is either in quotes, which can span lines, or ends with its line. After a value such
+ * as `"C:\dir\"`, whose last quote looks escaped, the first quote of a later `"#fff"` must not count as its end with a
+ * comment behind it.
+ */
 const assignment =
   /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|"[^"\n]*"|'[^']*'|`[^`]*`)(?!#[^\n]*["'`](?!\S))[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
 const letters: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };

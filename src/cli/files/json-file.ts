@@ -1,4 +1,14 @@
-/** Reads keys from JSON: an object with one member per key, a list of objects, or one object per line. */
+/**
+ * Reads keys from JSON: an object with one member per key, a list of objects, or one object per line.
+ *
+ * `raftctl import` has to guess what a JSON file means. `{"a": 1, "b": 2}` has two keys, one for each member.
+ * `{"key": "a", "value": 1}` may be a single entry, and `{"items": […]}` may be a page of entries from the HTTP API. A
+ * dump of etcd, Consul or Workers KV has encoded values or TTLs that an import would get wrong, so it is refused with a
+ * hint at `restore`. Where two readings are plausible, the user gets an error or a warning that names the deciding
+ * option.
+ *
+ * Values stay JSON text (`JsonPart`), so that numbers keep their digits.
+ */
 
 import { toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -36,7 +46,7 @@ const storeFields = new Set([
   "updated_by",
 ]);
 
-/** Programs name both kinds of file `.json`. */
+/** Reads one JSON value, or several in a row, because programs give both kinds of file the ending `.json`. */
 export function readJson(text: string, choices: FileChoices): FileRecord[] {
   const values = isJson(text) ? undefined : splitValues(text);
   return values === undefined ? readWhole(text, choices) : readEntries(values, choices);
@@ -93,7 +103,11 @@ export function readEntries(entries: readonly JsonPart[], choices: FileChoices):
   return entries.flatMap((entry) => itemOf(entry, choices));
 }
 
-/** Scripts choose the members with `--format json`. But standard input needs that flag for any JSON. */
+/**
+ * Throws for an object that may be something else than one key for each member, unless the user has named the format.
+ * Scripts choose that reading with `--format json`, so they must not fail. But standard input needs that flag for any
+ * JSON, so they still get a warning.
+ */
 function refuseOrWarn(doubt: CliError, choices: FileChoices): void {
   if (choices.isFormatNamed !== true) throw doubt;
   warnOfMembers(doubt, choices);
@@ -148,7 +162,8 @@ export function readPairs(parts: readonly JsonPart[], choices: FileChoices): Fil
       exitCode.usage,
     );
   }
-  // Settings have null as a value, and scripts import them.
+  // In a file of settings, null is an ordinary value, and scripts import such files. So it causes a warning instead of
+  // a question.
   const first = choices.nulls === undefined ? parts.find(({ json }) => json === "null") : undefined;
   if (first !== undefined) choices.warn?.(`From line ${first.line} on, null is stored as the text null. ${nullsHint}`);
   return parts.flatMap((part) => {
@@ -203,7 +218,7 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
     if (choices.skipWithoutKey === true) return [];
     throw wrongFile(line, "The object has no key.", "Skip such objects with --skip-without-key.");
   }
-  // A change from a watch has other fields, too.
+  // An object with the store's encodings is an item even if it has other fields too, as a change from a watch has.
   const isEncoded = fields.some(
     ({ name, json: value }) => /^(?:key_)?encoding$/.test(name) && /^"(?:utf8|base64)"$/.test(value),
   );
@@ -250,7 +265,7 @@ const dumps: Readonly<Record<string, string>> = {
 
 function refuseDump(fields: readonly JsonPart[], { key }: FileChoices): void {
   const names = fields.map(({ name }) => name);
-  // This store writes the value second, or names its encoding.
+  // etcd writes `create_revision` right after the key. This store writes the value second, or names its encoding.
   const isOfEtcd = names[0] === "key" && names[1] === "create_revision" && !names.includes("encoding");
   const [dump] = isOfEtcd
     ? ["a dump of etcd"]
@@ -267,7 +282,10 @@ function refuseDump(fields: readonly JsonPart[], { key }: FileChoices): void {
 
 const base64Text = /^"[A-Za-z\d+/]*={0,2}"$/;
 
-/** After `jq -S`, only the base64 in all entries distinguishes a dump of etcd from a backup. */
+/**
+ * Refuses a dump of etcd whose fields were reordered, as by `jq -S`. `refuseDump` recognizes such a dump by the order
+ * of its fields. Without that order, only the base64 in all entries distinguishes it from a backup.
+ */
 function refuseRearrangedEtcd(entries: readonly JsonPart[], { key }: FileChoices): void {
   const isBase64 = ({ json }: JsonPart): boolean => (json.length - 2) % 4 === 0 && base64Text.test(json);
   const mayBeOfEtcd = ({ json, line }: JsonPart): boolean => {

@@ -1,4 +1,11 @@
-/** Reads and writes paths as `cp` does: pipes and devices, through links, and with the mode that a file has. */
+/**
+ * Reads and writes paths as `cp` does: pipes and devices, through links, and with the mode that a file has.
+ *
+ * `backup` and `export` often replace the only earlier copy of some data, so a failure must leave that file as it was.
+ * They first write a temporary file, the draft, and then rename it to the target. Where a rename would do harm or is
+ * not possible, as for a file with hard links or in a read-only folder, the complete draft is copied over the target
+ * instead. `restore` reads its input several times, so `withFile` copies a pipe to a draft first.
+ */
 
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
@@ -49,7 +56,7 @@ export async function writePath(path: string, chunks: Chunks, mode = 0o666): Pro
   }
 }
 
-/** A backup or an export without keys is shorter. */
+/** A backup or an export without keys is shorter than this, so a longer file need not be read. */
 const maxEmptyBytes = 4096;
 
 /**
@@ -91,7 +98,8 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
     await pipeline(chunks, fs.createWriteStream(path));
     return;
   }
-  // A new file in its place would not be the one that other names and open descriptors lead to.
+  // A file with hard links, or one that is named by its descriptor, is overwritten in place. After a rename, its other
+  // names and open descriptors would still lead to the old content.
   const isShared = present !== undefined && (present.nlink > 1 || namesDescriptor(path));
   const target = present === undefined || isShared ? path : fs.realpathSync(path);
   const isBeside =
@@ -230,7 +238,10 @@ async function withDraft<Result>(
   }
 }
 
-/** A stream that opens the file itself may create it after a failed source has caused its removal. */
+/**
+ * Opens the file at once. A stream that opens it by itself does so later. If its source fails first, it could create
+ * the draft after `withDraft` has removed it.
+ */
 function openDraft(draft: string, mode: number, flush: boolean): fs.WriteStream {
   return fs.createWriteStream(draft, { fd: fs.openSync(draft, "wx", mode), flush });
 }

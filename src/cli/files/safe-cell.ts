@@ -1,4 +1,10 @@
-/** Writes cells that no spreadsheet interprets as a formula. */
+/**
+ * Writes cells that no spreadsheet interprets as a formula.
+ *
+ * Any client can write a value such as `=HYPERLINK(…)`, and a spreadsheet would run it when it opens the CSV file of
+ * `raftctl export`. Such a cell is therefore written as a JSON string with those signs escaped, and binary data as
+ * base64 or hexadecimal digits. Another column names the encoding, so that `import` reads the same bytes back.
+ */
 
 import { fromBytes, textOf, toBytes } from "../bytes.ts";
 
@@ -15,11 +21,12 @@ const signs = String.raw`=+\-@\uFF1D\uFF0B\uFF0D\uFF20`;
 /** A signed number starts like a formula, but is harmless. */
 const number = String.raw`[+-]\d+(?:\.\d+)?(?:[\s,;|"'\]}]|$)`;
 /**
- * Programs skip blanks before a formula. One that expects another separator begins a new cell in the middle of this one,
- * in spite of its quotes.
+ * Matches text that a spreadsheet may read as a formula. The sign need not come first: programs skip blanks before a
+ * formula. And a program that expects another separator begins a new cell in the middle of this one, in spite of its
+ * quotes.
  */
 const formula = new RegExp(String.raw`(?:^|[,;|\t\r\n]["']*)[\s']*(?!${number})[${signs}]`);
-/** Spreadsheets lose these. */
+/** The control characters that spreadsheets lose. */
 const control = /(?![\t\n])[\p{Cc}\uFEFF]/u;
 const jsonText = /"(?:[^"\\]|\\.)*"/g;
 

@@ -1,4 +1,14 @@
-/** Reads tables as spreadsheets and people save them: CSV and TSV. */
+/**
+ * Reads tables as spreadsheets and people save them: CSV and TSV.
+ *
+ * `raftctl import` gets tables with any separator, with a title above the header, and with columns in any order.
+ * `readTable` parses the first rows with each possible separator, and looks for the row that names the columns of the
+ * keys and values. Each later row becomes a record. Where the file allows several readings, it throws an `OpenQuestion`
+ * instead of guessing, and the user's answer comes back in `FileChoices`.
+ *
+ * A table that `raftctl export` has written, called an export here, has further columns with the encoding, type,
+ * metadata and TTL of each key.
+ */
 
 import { textOf, toBytes } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -14,7 +24,10 @@ import {
 import { readCell } from "./safe-cell.ts";
 import { parseTable, parseUnquoted, type Row, type Table } from "./table-rows.ts";
 
-/** The header that `raftctl export` writes. A file with it means the same bytes. */
+/**
+ * The header that `raftctl export` writes. A file with these columns is imported with exactly the bytes that were
+ * exported.
+ */
 export const exportHeader = ["key", "value", "key_encoding", "encoding", "content_type", "metadata", "ttl_ms"] as const;
 /** The columns of an export that describe its keys and values. */
 const details: readonly string[] = exportHeader.slice(2);
@@ -57,7 +70,10 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   return found;
 }
 
-/** Spreadsheets put cells in quotes. With these separators, the tools of databases write each value as it is. */
+/**
+ * Warns that quotes were removed from a table with tabs or `|`. A spreadsheet adds quotes around a cell, but with these
+ * separators the tools of databases write each value as it is, so the quotes may belong to the value.
+ */
 function warnOfQuotes(text: string, separator: string, { quotes, header, warn }: FileChoices): void {
   const hasQuotedHeader = header !== false && text.startsWith('"');
   if (quotes !== undefined || hasQuotedHeader || !["\t", "|"].includes(separator)) return;
@@ -67,7 +83,10 @@ function warnOfQuotes(text: string, separator: string, { quotes, header, warn }:
   warn?.(`From line ${line} on, quotes enclose cells and are not stored. Choose with --quotes strip or --quotes keep.`);
 }
 
-/** Another column can have a lifetime, an encoding, or the rest of a value with a separator. */
+/**
+ * Warns of each column with data that is not stored. It may have a lifetime, an encoding, or the rest of a value that
+ * contains the separator.
+ */
 function warnOfUnused(rows: readonly Row[], { key, value, names, isExport }: Columns, choices: FileChoices): void {
   for (const [position, name] of names.entries()) {
     const isDetail = details.includes(name.toLowerCase());
@@ -79,14 +98,17 @@ function warnOfUnused(rows: readonly Row[], { key, value, names, isExport }: Col
   }
 }
 
-/** Some spreadsheets omit the last line end. Only an empty last cell then shows that nothing was cut off. */
+/**
+ * Throws if an export without a final line end may be truncated. Some spreadsheets omit that line end, so the row is
+ * accepted if it reaches its last cell and that cell is empty. Only then is it certain that nothing was cut off.
+ */
 function refuseCut(last: Row | undefined, { names }: Columns): void {
   if (last === undefined || last.cells[names.length - 1] === "") return;
   const hint = "Export the keys again. If the row is complete, add a line end.";
   throw wrongFile(last.line, "The export seems to be cut off: its last row has no line end.", hint);
 }
 
-/** Files that were joined have the header of each. */
+/** Whether a row repeats the header and is to be skipped. Files that were joined have the header of each. */
 function isSkippedHeader({ cells, line }: Row, { names }: Columns, { repeatedHeader }: FileChoices): boolean {
   const isSame = (name: string, position: number): boolean =>
     (cells[position] ?? "").trim().toLowerCase() === name.toLowerCase();
@@ -114,7 +136,10 @@ function warnOfNotes(records: readonly FileRecord[], { warn }: FileChoices): voi
   }
 }
 
-/** The columns that hold what is stored. `others` become one JSON object a row. */
+/**
+ * The positions of the columns with the key and the value. If `value` is null, all columns but the key become one JSON
+ * object for each row.
+ */
 interface Columns {
   readonly key: number;
   readonly value: number | null;
@@ -150,7 +175,8 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
   const isNamed = choices.key !== undefined || findColumn(header.cells, "value") !== -1;
   if (above !== undefined && !isNamed) throw openHeader(above, header);
   const columns = columnsOf(header, choices, key);
-  // Sorting or joining puts rows above the header. One of an export may have only its key.
+  // Sorting or joining files can put rows of data above the header. A row with one cell is taken for a title, unless it
+  // is the row of an export, which may have only its key.
   const mayHaveData = ({ cells }: Row): boolean => countFull(cells) > (columns.isExport && isExported(cells) ? 0 : 1);
   if (rows.slice(0, first - 1).some(mayHaveData)) {
     choices.warn?.(
@@ -162,7 +188,8 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
 
 function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string): Columns {
   const names = cells.map((cell) => cell.trim());
-  // People add, remove and rename columns. But a table of their own can have a column `encoding`, too.
+  // An export is recognized by two of its further columns, because people add, remove and rename columns. One is not
+  // enough, because any table can have a column `encoding`.
   const found = details.filter((name) => findColumn(cells, name) !== -1);
   const isExport = found.length > 1 && found.some((name) => name.endsWith("encoding"));
   const key = findColumn(cells, keyName);
@@ -250,7 +277,10 @@ function numbered(tables: readonly Table[], text: string, choices: FileChoices):
   return { separator: table.separator, first: 0, columns };
 }
 
-/** An export loses its header to `tail`, `grep` or `split`. Its cells still have encodings and lifetimes. */
+/**
+ * Returns the columns of a table without a header, and asks whether it is an export if its rows look like one. An
+ * export loses its header to `tail`, `grep` or `split`, but its cells still have encodings and lifetimes.
+ */
 function untitled(columns: Columns, rows: readonly Row[], choices: FileChoices): Columns {
   const plain = { ...columns, names: numbersOf(rows) };
   if (choices.columns === "export") return { ...columns, names: exportHeader, isExport: true };
@@ -280,7 +310,7 @@ function isExported(cells: readonly string[]): boolean {
 
 /** The names of columns without a header. */
 function numbersOf(rows: readonly Row[]): string[] {
-  // The number of arguments of a call is limited.
+  // `Math.max(...widths)` would exceed the limit of arguments for a long table.
   const width = rows.reduce((max, { cells }) => Math.max(max, cells.length), 0);
   return Array.from({ length: width }, (_, position) => String(position + 1));
 }

@@ -1,30 +1,33 @@
 /**
  * Limits the unary calls that the proxy has at the store at a time.
  *
- * Streams do not wait here. Each opens a connection to the store, so thousands at once can delay renewals.
+ * A client of `raftctl grpc-proxy` can send thousands of calls at once, and each would open a connection to the store.
+ * Renewals of leases would wait behind them until the leases expire. So a call needs one of a fixed number of slots,
+ * and the others wait here. A free slot goes to the clients in rotation.
+ *
+ * Streams do not wait here. Each opens a connection to the store, so thousands of them at once can delay renewals.
  */
 
 import { notConnected } from "./status.ts";
 
-/** Fewer than the 128 concurrent writes that a node always admits. */
+/** The number of slots. It is below the 128 concurrent writes that a node always admits. */
 export const maxActiveCalls = 100;
-/** A call counts for this long at most, so that calls on lost connections or without a leader do not block all others. */
+/**
+ * A call gives its slot up after this time even if it has no response, so that calls on lost connections or without a
+ * leader do not block all others.
+ */
 export const maxSlotMs = 5000;
 
-/**
- * A client of gRPC can send thousands of calls at once, and each would open a connection to the store. Renewals would wait
- * behind them until their leases expire.
- */
 export class CallQueue {
   private active = 0;
-  /** The waiting calls of each client. Clients take turns in the order of this map. */
+  /** The waiting calls of each client. The first client in this map gets the next slot, and then moves to its end. */
   private readonly waiting = new Map<object, Set<() => void>>();
 
   get isFull(): boolean {
     return this.active === maxActiveCalls;
   }
 
-  /** Throws without sending the call if the signal is aborted before its turn. */
+  /** Waits for a slot, and sends the call. Throws without sending it if the signal aborts during the wait. */
   async run<Result>(client: object, signal: AbortSignal, send: () => Promise<Result>): Promise<Result> {
     if (signal.aborted) throw notConnected();
     if (this.active < maxActiveCalls) this.active += 1;

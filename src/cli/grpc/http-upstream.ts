@@ -1,4 +1,10 @@
-/** Reaches the store over HTTP and WebSockets. */
+/**
+ * Reaches the store over HTTP and WebSockets.
+ *
+ * `raftctl grpc-proxy` translates the gRPC calls of etcd's clients into requests to the store's JSON gateway. This is
+ * its `Upstream`, which sends those requests. Each failure becomes a `GrpcError` with one of etcd's texts. It matters
+ * which one: a client may repeat a write that was never sent, but not one whose connection was lost after sending.
+ */
 
 import { type Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -27,7 +33,10 @@ export interface UpstreamOptions {
   readonly onProblem?: ((message: string) => void) | undefined;
 }
 
-/** workerd closes a connection that is idle for 5 seconds. A write that meets this moment would be in doubt. */
+/**
+ * An idle connection is closed after this time. workerd closes it after 5 seconds, and a write that is sent at that
+ * moment would fail with an unknown outcome.
+ */
 const idleMs = 4000;
 const handshakeTimeoutMs = 15_000;
 /** A message may have any size, and a socket that the store has closed ends at once. */
@@ -108,7 +117,8 @@ export class HttpUpstream implements Upstream {
   private async responseTo(request: ClientRequest, caller: Caller): Promise<UpstreamBody> {
     let isConnected = false;
     request.on("socket", (socket) => {
-      // A request gets a tunnel only when it is open.
+      // Through an HTTP proxy, a request gets its socket only after the tunnel is open, so there is no event to wait
+      // for.
       if (request.reusedSocket || this.proxy !== undefined) isConnected = true;
       else socket.once(this.isSecure ? "secureConnect" : "connect", () => (isConnected = true));
     });

@@ -1,4 +1,9 @@
-/** Finds out whether the group has a leader, for calls that require one and for health checks. */
+/**
+ * Finds out whether the group has a leader, for calls that require one and for health checks.
+ *
+ * A client of etcd can ask for an error instead of a wait while its server has no leader. The gRPC proxy is not a
+ * member of the group, so it finds out with a probe: a read that only a leader with a majority can answer.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { grpcCode, hasCode, noLeader } from "./status.ts";

@@ -23,7 +23,10 @@ const loopback = new BlockList();
 loopback.addSubnet("127.0.0.0", 8);
 loopback.addAddress("::1", "ipv6");
 
-/** Every client that connects has the rights of the proxy. So other machines must prove who they are. */
+/**
+ * Parses the address, and throws if other machines could connect to it without a client certificate. Every client that
+ * connects has the rights of the proxy's token.
+ */
 export function checkListener(address: string, certificates: Certificates | undefined): ListenAddress {
   const [, bracketed, plain, port = ""] = /^(?:\[(.+)\]|([^:]+)):(\d{1,5})$/.exec(address) ?? [];
   const ip = bracketed ?? (plain === "localhost" ? "127.0.0.1" : (plain ?? ""));

@@ -1,4 +1,11 @@
-/** Serves etcd's gRPC API over HTTP/2, in front of a store. */
+/**
+ * Serves etcd's gRPC API over HTTP/2, in front of a store.
+ *
+ * etcd's clients speak gRPC, and the store serves etcd's API only as JSON over HTTP and WebSockets.
+ * `raftctl grpc-proxy` runs this server on the clients' machine to bridge the two. This file has the gRPC side: it
+ * accepts connections, reads the metadata of each call, and sends its responses and its status. A `Translator` for each
+ * connection makes the requests to the store.
+ */
 
 import { once, setMaxListeners } from "node:events";
 import type { AddressInfo, Server as Acceptor, Socket } from "node:net";
@@ -43,7 +50,8 @@ export interface GrpcProxy {
 
 const drainMs = 5000;
 const serverOptions = {
-  // etcd's limit of 1.5 MiB and its allowance for gRPC. The store refuses the requests in between, with etcd's text.
+  // As in etcd: its limit of 1.5 MiB for a request, plus an allowance for gRPC. The store refuses a request between the
+  // two sizes, with etcd's text.
   "grpc.max_receive_message_length": 2 * 1024 * 1024,
   // The watches and the waiting locks of a client that has vanished must end.
   "grpc.keepalive_time_ms": 60_000,
@@ -106,7 +114,8 @@ class ProxyServer implements GrpcProxy {
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, drainMs);
       this.acceptor?.close(() => resolve(clearTimeout(timer)));
-      // It tells the clients to leave, but does not wait for connections that it has not accepted itself.
+      // `tryShutdown` tells the clients to leave, but does not wait for injected connections. The acceptor's callback
+      // does.
       for (const server of this.servers) server.tryShutdown(() => {});
       this.stopping.abort();
     });
@@ -126,7 +135,11 @@ class ProxyServer implements GrpcProxy {
     server.createConnectionInjector(ServerCredentials.createInsecure()).injectConnection(connection);
   }
 
-  /** The library passes bytes, so that the translator reports malformed messages. A stream of responses is the same on the wire with one request or many. */
+  /**
+   * Registers a method with raw bytes as its messages, so that the translator decodes them and reports malformed ones.
+   * Each stream is registered as bidirectional, because on the wire a stream of responses is the same with one request
+   * or many.
+   */
   private register(server: Server, translator: Translator, path: string, method: GrpcMethod): void {
     const unchanged = (bytes: Buffer): Buffer => bytes;
     const unary = (call: UnaryCall, respond: sendUnaryData<Buffer>): void =>

@@ -27,7 +27,10 @@ export async function* snapshotMessages(upstream: Upstream, caller: Caller): Asy
   yield { blob: hash.update(padding).digest("base64") };
 }
 
-/** An export also has the lifetimes of leases and the revision. The token of a user opens only etcd's API. */
+/**
+ * Returns the content of the snapshot. It prefers the store's export, which also has the lifetimes of leases and the
+ * revision. The token of an etcd user opens only etcd's API, so after a refusal it falls back to that API's snapshot.
+ */
 async function contentOf(upstream: Upstream, caller: Caller): Promise<AsyncIterable<Buffer>> {
   try {
     return exportParts((await upstream.get("export", caller)).lines());

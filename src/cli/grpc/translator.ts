@@ -1,4 +1,11 @@
-/** Serves calls of etcd's gRPC API with the store's JSON gateway, without knowing the transport of either. */
+/**
+ * Serves calls of etcd's gRPC API with the store's JSON gateway, without knowing the transport of either.
+ *
+ * This is the middle of `raftctl grpc-proxy`. `proxy.ts` passes it the Protocol Buffers of a call. It converts them to
+ * JSON, sends that through an `Upstream`, and converts the responses back. A unary call becomes one request, and a
+ * stream of watches or of lease renewals becomes a WebSocket. Where clients rely on behaviour of etcd that the gateway
+ * lacks, such as health checks, it is added here.
+ */
 
 import type { Buffer } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -42,7 +49,7 @@ interface ExchangeState {
   failure?: Error;
 }
 
-/** etcd's Go client opens a watch stream again without a pause of its own. */
+/** The pause before a failed watch stream ends. etcd's Go client opens the stream again without a pause of its own. */
 const resumePauseMs = 200;
 
 /** Serves one connection, and has no state beside its calls in progress. Its methods throw a `GrpcError` for the client. */
@@ -52,7 +59,10 @@ export class Translator {
   private readonly waiters: Waiters;
   private readonly queue: CallQueue;
   private readonly watchStarts = new WatchStarts();
-  /** Lock and Campaign take turns as a client of their own, so that an Unlock does not wait behind all of them. */
+  /**
+   * The identity of this connection's Lock and Campaign calls in the `CallQueue`, which serves its clients in rotation.
+   * They count as a client of their own, so that an Unlock does not wait behind all of them.
+   */
   private readonly waitingClient = {};
 
   constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters, queue: CallQueue) {
@@ -102,8 +112,9 @@ export class Translator {
   }
 
   /**
-   * etcd 3.5 serves this call without credentials, and eetcd authenticates only if it names a leader. Such a caller gets the
-   * public version and a placeholder, which are the same for each group in each state.
+   * Serves the call Status. etcd 3.5 serves it without credentials, and eetcd, a client for Erlang, authenticates only
+   * if the response names a leader. The store refuses such a caller. So it gets the public version and a placeholder
+   * for the leader, which are the same for each group in each state.
    */
   private async status(call: GrpcCall): Promise<JsonMessage> {
     try {
@@ -125,7 +136,8 @@ export class Translator {
       for await (const json of this.responses(call, starts)) await call.send(encodeMessage(response, json));
     } catch (error) {
       if (kind !== "watch" || !hasCode(error, grpcCode.unavailable, grpcCode.resourceExhausted)) throw error;
-      // etcd's watches outlast an election and an overload. Its Go client would give them up after the store's texts for these.
+      // In etcd, a watch outlasts an election and an overload. Its Go client would give the watch up after the store's
+      // errors for these, so it gets the error of a lost connection, after which it resumes.
       await sleep(resumePauseMs, undefined, { signal: call.signal });
       throw connectionLost();
     }

@@ -1,7 +1,13 @@
 /**
  * Manages the calls of Lock and Campaign, which can wait at the store for any time.
  *
- * A canceled waiter without a lease may stay in the queue, and then holds the lock for 60 seconds.
+ * For such a call, the store adds a key, the waiter, to the queue of the lock, and responds when that key is the
+ * oldest. If the client cancels the call, etcd deletes the waiter, but the store does not. The waiter would later get
+ * the lock, although its client has left. So the gRPC proxy withdraws it: it deletes the key, unless that is already
+ * first or a retry of the call needs it.
+ *
+ * A call without a lease can't be withdrawn, because the store chooses its key. Its waiter may stay in the queue, and
+ * then holds the lock for 60 seconds.
  */
 
 import { Buffer } from "node:buffer";
@@ -15,7 +21,7 @@ import { type Caller, parseMessage, type Upstream } from "./upstream.ts";
 interface Waiter {
   readonly name: string;
   readonly lease: string;
-  /** Includes the calls that wait for their turn. */
+  /** The open calls for this waiter, including those that still wait in the `CallQueue`. */
   calls: number;
   withdrawals: number;
   /** Whether a call was canceled at the store, and none has been sent since. */
@@ -40,14 +46,20 @@ export class Waiters {
   private readonly stopping: AbortSignal;
   private readonly waiters = new Map<string, Waiter>();
 
-  /** @param stopping after it, waiters keep their places for the clients that come back */
+  /**
+   * @param stopping aborts when the proxy stops. Waiters are not withdrawn then, so that their clients keep their queue
+   * positions when they come back
+   */
   constructor(upstream: Upstream, queue: CallQueue, stopping: AbortSignal) {
     this.upstream = upstream;
     this.queue = queue;
     this.stopping = stopping;
   }
 
-  /** Removes the waiter of a canceled call, as etcd does and the store does not. */
+  /**
+   * Sends a call and waits for its response. If the call is canceled, this removes its waiter, as etcd does and the
+   * store does not.
+   */
   async wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
     const { token, signal } = caller;
     const { name = "", lease = "0" } = request as Partial<Waiter>;
@@ -77,11 +89,13 @@ export class Waiters {
     } finally {
       waiter.calls -= 1;
       waiter.isAbandoned ||= isPending;
-      // A repetition that was never sent may have stopped the withdrawal of an earlier call.
+      // A retry stops the withdrawal of an earlier call. If that retry was canceled before it was sent, it has to
+      // withdraw the waiter itself.
       if (isPending || (waiter.isAbandoned && !isSent)) {
         waiter.withdrawals += 1;
         const withdraw = (): Promise<void> => this.withdraw(waiter, token, () => isPending);
-        // A client that disconnects cancels all its calls at once. The queue rejects only when the proxy stops.
+        // Withdrawals go through the queue too, because a client that disconnects cancels all its calls at once. The
+        // queue rejects only when the proxy stops.
         await this.queue.run(this, this.stopping, withdraw).catch(() => {});
         waiter.withdrawals -= 1;
         ended.abort();
@@ -90,7 +104,10 @@ export class Waiters {
     }
   }
 
-  /** The call takes a turn like other unary calls, and passes it on when it only waits for the holder. */
+  /**
+   * Sends the call in a slot of the `CallQueue`, like other unary calls. It gives the slot up as soon as the store has
+   * added its waiter, because from then on it only waits for the holder.
+   */
   private inSlot(
     client: object,
     caller: Caller,
@@ -108,7 +125,10 @@ export class Waiters {
     });
   }
 
-  /** The store does not report that it has added a waiter. This reads its key, but only while other calls need the turn. */
+  /**
+   * Resolves when the store has added the waiter. The store does not report that, so this reads the waiter's key, but
+   * only while the queue is full and other calls need the slot.
+   */
   private async untilEntered(caller: Caller, request: JsonMessage, hasEnded: () => boolean): Promise<void> {
     const { name = "", lease = "0" } = request as Partial<Waiter>;
     // Without a lease the key is unknown, so any waiter counts.
@@ -122,7 +142,10 @@ export class Waiters {
     }
   }
 
-  /** Never rejects, and leaves the waiter to a later call. A request that is still pending may not have added it yet. */
+  /**
+   * Deletes the waiter of a canceled call, and never rejects. It stops if a later call wants the same waiter. While the
+   * canceled request is pending, the store may not have added the waiter yet, so a missing key is looked for again.
+   */
   private async withdraw(waiter: Waiter, token: string | undefined, isPending: () => boolean): Promise<void> {
     const caller = { token, signal: AbortSignal.any([this.stopping, AbortSignal.timeout(withdrawalMs)]) };
     for (let pauseMs = firstPauseMs; waiter.calls === 0 && !caller.signal.aborted; pauseMs *= 2) {
@@ -136,7 +159,10 @@ export class Waiters {
     }
   }
 
-  /** False if it is missing or wanted again. The first one stays, because another call may have told its client that it holds the lock. */
+  /**
+   * Deletes the waiter unless it is first in the queue. The first one stays, because another call may have told its
+   * client that it holds the lock. Returns false if the waiter is missing, or if a new call wants it.
+   */
   private async removeUnlessFirst(waiter: Waiter, caller: Caller): Promise<boolean> {
     const { name, lease } = waiter;
     const key = keyOf(name, lease);

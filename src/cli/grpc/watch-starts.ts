@@ -1,14 +1,20 @@
-/** Delays the unary calls of a connection until the watches that it requested before them have started. */
+/**
+ * Delays the unary calls of a connection until the watches that it requested before them have started.
+ *
+ * Some clients of etcd, such as jetcd, request a watch and then send a put or a range without waiting for the watch's
+ * `created`. That works with etcd, which starts a watch faster than it serves such a call. The gRPC proxy first has to
+ * open a WebSocket to the store, so the call would overtake the watch, and the watch would miss the changes in between.
+ */
 
 import type { JsonMessage } from "./transcode.ts";
 
-/** The longest delay by one step of a stream. A watch waits for a leader, and a client may have stopped reading. */
+/**
+ * The longest that a call waits for one step of a stream, which is its connection or the creation of a watch. A limit
+ * is needed because a watch waits for a leader, and because its client may have stopped reading.
+ */
 const patienceMs = 2000;
 
-/**
- * Some clients, such as jetcd, send a put or a range without waiting for their watch's `created`. etcd starts a watch faster
- * than it serves such a call. Here the call would overtake the watch, which would then miss the changes in between.
- */
+/** The watch streams of one connection that are still starting. */
 export class WatchStarts {
   private readonly starting = new Set<StreamStarts>();
 
@@ -39,7 +45,8 @@ export class StreamStarts {
   }
 
   connected(): void {
-    // The requests that have already arrived are read before the next turn of the event loop.
+    // The requests that have already arrived are read before the next iteration of the event loop. So they are counted
+    // before the delayed calls continue.
     setImmediate(() => this.finish(1));
   }
 

@@ -1,4 +1,10 @@
-/** Reads and extends the exports of a Worker's entry module. */
+/**
+ * Reads and extends the exports of a Worker's entry module.
+ *
+ * `raftctl add` must export the store's classes from the user's entry module, and may wrap its default export for
+ * backups and the console. The module is parsed only to find its exports and some offsets. The edits are insertions
+ * into its text, so that its layout and comments stay.
+ */
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";

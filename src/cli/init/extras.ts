@@ -1,4 +1,9 @@
-/** Plans the optional parts of a store: its backups and its console. */
+/**
+ * Plans the optional parts of a store: its backups and its console.
+ *
+ * `raftctl add` calls these functions for `--backups` and `--console`. They edit the Wrangler configuration and the
+ * Worker's entry modules in memory, and the command writes the result after the user has confirmed it.
+ */
 
 import type { Document } from "./document.ts";
 import { type Entry, withDefaultWrapped } from "./entry.ts";
@@ -72,7 +77,10 @@ export function addConsole(config: Document<WranglerConfig>, entries: readonly E
   return entries.map((entry) => (isMounted(entry) ? entry : withDefaultWrapped(entry, "withMount", options, files)));
 }
 
-/** A first list in `run_worker_first` would hide the Worker's other routes, and only its author knows those. */
+/**
+ * Returns a note if the Worker's static assets would answer the console's path. The command does not create the list
+ * `run_worker_first` itself: a new list would hide the Worker's other routes, and only its author knows those.
+ */
 export function hiddenConsoleNotes({ assets = {} }: WranglerConfig): string[] {
   if ((assets.not_found_handling ?? "none") === "none" || (assets.run_worker_first ?? false) !== false) return [];
   return [

@@ -1,4 +1,10 @@
-/** Plans the nodes of each environment, without changing a variable that existing data depends on. */
+/**
+ * Plans the nodes of each environment, without changing a variable that existing data depends on.
+ *
+ * `raftctl add` adds the binding of the nodes and their variables, such as `RAFT_MEMBERS`, to a Wrangler configuration.
+ * In a new setup, the user chooses the regions. But the project may already have a store or replicated classes, whose
+ * nodes never move. Their variables then stay as they are, and a request for other regions is refused.
+ */
 
 import { dirname } from "node:path";
 import { variablesFor } from "../../config/defaults.ts";
@@ -10,7 +16,7 @@ import { describeLayout } from "./layouts.ts";
 import { dependenciesOf, foldersAround } from "./origin.ts";
 import { addNodes, hasNodes, hasOwnClasses, scopesOf, type WranglerConfig } from "./store-settings.ts";
 
-/** Of the variables that are added, replicated classes read these too. */
+/** The variables that `add` writes and that replicated classes read too. */
 const sharedVariables = ["RAFT_MEMBERS", "RAFT_JURISDICTION", "RAFT_REPAIR", "RAFT_STORE", "RAFT_FORMAT"];
 const isSharedVariable = (name: string): boolean => sharedVariables.includes(name);
 
@@ -19,7 +25,8 @@ export async function planNodes(config: Document<WranglerConfig>, flags: AddFlag
   const { vars = {}, limits, observability } = config.original;
   const scopes = scopesOf(config.original);
   const hasStore = scopes.some(hasNodes);
-  // Only running the code would show whether a class is replicated.
+  // The environments that may have replicated classes. Only running the code would show whether a class is replicated,
+  // so any class counts if the project depends on this package.
   const shared = usesPackage(dirname(config.file))
     ? scopes.filter((scope) => !hasNodes(scope) && hasOwnClasses(scope))
     : [];

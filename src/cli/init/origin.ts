@@ -1,4 +1,10 @@
-/** Gives a project this package in a form that installs on any machine, without a build. */
+/**
+ * Gives a project this package in a form that installs on any machine, without a build.
+ *
+ * `raftctl init` and `raftctl add` put durable-raft into the project's `package.json`. If this program came from a
+ * registry, the project gets the same version range. Otherwise a path would work only on this machine, so the package
+ * is packed into a tarball in the project's folder `vendor`. `--from` names another source.
+ */
 
 import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

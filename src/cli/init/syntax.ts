@@ -4,7 +4,7 @@
 export type Path = readonly (string | number)[];
 
 export interface Syntax {
-  /** Throws an `Error` that names the line of a mistake. */
+  /** Throws an `Error` that names the line of a syntax error. */
   parse(text: string): unknown;
   set(text: string, path: Path, value: unknown): string;
 }

@@ -1,4 +1,10 @@
-/** Checks that a project's tools and settings are recent enough for the store, and for replicated classes. */
+/**
+ * Checks that a project's tools and settings are recent enough for the store, and for replicated classes.
+ *
+ * `raftctl add` refuses a Wrangler that is too old, and warns of the rest. "The pool" is
+ * `@cloudflare/vitest-pool-workers`, which runs a project's tests in a Workers runtime of its own. The version that
+ * counts is the one that the project has after its next installation.
+ */
 
 import { existsSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
@@ -12,9 +18,12 @@ import type { Scope } from "./store-settings.ts";
 type Versions = Readonly<Record<string, { readonly version?: string }>>;
 
 const pool = "@cloudflare/vitest-pool-workers";
-/** It has the runtime of the oldest supported Wrangler. */
+/** The first version of the pool that has the runtime of the oldest supported Wrangler. */
 const oldestPool = "0.10.13";
-/** The last one that works with vitest 2 and 3, and with their form of the configuration. */
+/**
+ * The version of the pool to advise: the last one that works with vitest 2 and 3, and with their form of the
+ * configuration.
+ */
 const poolUpgrade = `${pool}@0.12`;
 
 /** Below this package's peer range, the runtime does not let a module import its Worker's `exports`, which `connect()` needs. */
@@ -22,7 +31,8 @@ export function requireWrangler(project: string): void {
   const oldestWrangler = readManifest(findPackage()).peerDependencies?.["wrangler"]?.replace(">=", "") ?? "";
   const version = versionBelow(project, "wrangler", oldestWrangler);
   if (version === undefined) return;
-  // The plugin has a runtime of its own, and npm refuses a Wrangler whose peer has another major version.
+  // These must be upgraded with Wrangler. The Vite plugin has a runtime of its own, and npm refuses a Wrangler whose
+  // peer, the package of types, has another major version.
   const companions = { "@cloudflare/vite-plugin": "1", "@cloudflare/workers-types": "latest" };
   const present = Object.entries(companions).filter(([name]) => name in dependenciesOf(project));
   const ofTests = poolBelow(project, oldestPool) === undefined ? [] : [poolUpgrade];

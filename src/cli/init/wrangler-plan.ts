@@ -1,4 +1,12 @@
-/** Plans the store for a project with a Wrangler configuration: inside its Worker if possible, or else beside it. */
+/**
+ * Plans the store for a project with a Wrangler configuration: inside its Worker if possible, or else beside it.
+ *
+ * `raftctl add` calls this, shows the resulting `Plan`, and writes its files after a confirmation. Inside the Worker,
+ * the entry module exports the store's classes. That is not possible for every project, as when its entry is generated
+ * by a build (`findObstacle`). The store then gets a separate Worker in the folder `raft`, which the application
+ * reaches through a service binding. A scope is the top level of the configuration, one of its environments, or the
+ * previews of either.
+ */
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -29,7 +37,10 @@ import { classNotes, oldPoolNotes, requireWrangler } from "./tool-versions.ts";
 
 type Config = Document<WranglerConfig>;
 
-/** Without Cloudflare's Vite plugin, their dev servers run the application in Node, where its own Durable Objects don't exist. */
+/**
+ * Frameworks whose dev servers run the application in Node, unless it uses Cloudflare's Vite plugin. The application's
+ * own Durable Objects don't exist there, so the store can't be inside its Worker.
+ */
 const nodeDevServers = [
   "@astrojs/cloudflare",
   "@hono/vite-dev-server",
@@ -168,7 +179,10 @@ function connectInside(config: Config, { binding: named }: AddFlags): void {
   }
 }
 
-/** The props are deleted with the binding, and a plain `connect()` is an admin of the group `default`. */
+/**
+ * Returns the advice on what to write in place of a service binding. Its `props` limit the group and the rights, and
+ * are deleted with it. A plain `connect()` would be an admin of the group `default`, so the advice keeps them.
+ */
 function replacementOf(binding: string, props: object): string {
   if (Object.keys(props).length === 0) return `call connect() without env.${binding}`;
   const entrypoint = `ctx.exports.Raft({ props: ${JSON.stringify(props)} })`;

@@ -1,4 +1,11 @@
-/** Terminates the work under a lock from a second process, if raftctl is killed or stopped. */
+/**
+ * Terminates the work under a lock from a second process, if raftctl is killed or stopped.
+ *
+ * `raftctl lock` ends its command before the lock's lease expires. If raftctl itself gets SIGKILL or SIGSTOP, it can
+ * neither renew the lease nor end the command, which would still run when another client gets the lock. So it first
+ * starts a guard, a second raftctl process, and reports each renewal to it. If the reports end or come too late, the
+ * guard terminates the work: the command with all processes that it has started.
+ */
 
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -24,7 +31,10 @@ export interface Guard {
 
 /** The hidden command of raftctl that calls `guardWork`. */
 export const guardCommand = "guard-work";
-/** A process that hides its origin is known only if a scan has seen it as a descendant. */
+/**
+ * How often the processes of the work are listed. A process that drops all signs of its origin is found only if a scan
+ * has seen it as a descendant.
+ */
 export const scanIntervalMs = 1000;
 
 /** Starts a guard, and another one whenever it is killed. */
@@ -86,7 +96,8 @@ export async function guardWork(id: string, owner: string): Promise<void> {
   process.stdout.removeAllListeners("error").on("error", () => {});
   process.stdout.write("ready\n");
   const termOf = (): Term => state.term ?? { renewed: now(), ttlMs: 0 };
-  // raftctl has the first half of the time between loss and kill to act itself.
+  // Waits until raftctl has ended, or until halfway between the moment at which the lock counts as lost and the
+  // deadline for SIGKILL. In the first half, raftctl can still end the work itself.
   for (let scanned = now(); state.isAlone !== true && untilLossMs(termOf()) + untilKillMs(termOf()) > 0;) {
     if (elapsedMs(scanned) > scanIntervalMs) {
       work.scan();

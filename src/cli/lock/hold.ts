@@ -1,4 +1,12 @@
-/** Holds a lock or a leadership in either store, and signals its loss in time. */
+/**
+ * Holds a lock or a leadership in either store, and signals its loss in time.
+ *
+ * `raftctl lock` and `raftctl elect` call `hold`, with durable-raft or etcd as the store. The holder has a key with a
+ * lease, and another client can take over as soon as that lease expires. Waiting for the store to report the expiry
+ * would be too late, because the store may be unreachable. So a `Tenure` renews the lease, and counts the time since
+ * the last renewal by this machine's clocks (`term.ts`). Its signal `lost` aborts early enough to end the work before
+ * the lease expires, or at once if the key is deleted.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isAccessLost, RaftError } from "../../client/base/errors.ts";
@@ -18,7 +26,7 @@ export interface Ownership {
   readonly tenure: Tenure;
 }
 
-/** Shares of the lifetime. */
+/** A lease is renewed after a quarter of its TTL. Until a renewal succeeds, another is sent after each eighth. */
 const renewalShare = 1 / 4;
 const retryShare = 1 / 8;
 const watchRetryMs = 1000;
@@ -54,6 +62,10 @@ export async function hold(
 
 /** Renews a lease until it is ended or lost. */
 export class Tenure {
+  /**
+   * The last successful renewal with the TTL, which say how long the lease is certain to last. It is not a term of
+   * Raft.
+   */
   term: Term;
   /** Whether the store has ended the ownership, so that another client may already be the holder. */
   isRevoked = false;
@@ -89,7 +101,8 @@ export class Tenure {
   async end(): Promise<void> {
     this.check();
     this.ended.abort();
-    // Without a response, the time has shown that the work ended within the term.
+    // Reads the key once more, to find a loss that the watch has missed. If the store does not respond, the clock has
+    // already shown that the work ended while the lease was valid.
     const unread = (error: unknown) => ({ isHeld: !isAccessLost(error) });
     if (!this.lost.aborted && !(await this.readOwnership().catch(unread)).isHeld) this.loss.abort();
     await this.store.revokeLease(this.lease).catch((error: unknown) => {
@@ -134,7 +147,10 @@ export class Tenure {
     return { isHeld: results.every(({ entries }) => entries[0]?.createRevision === token), revision };
   }
 
-  /** After any other error the ownership is safe for the rest of its term. */
+  /**
+   * Treats a missing lease or lost access as a loss. After any other error, the ownership is safe until the last
+   * renewal runs out.
+   */
   private failed(error: unknown): void {
     if (isGone(error) || isAccessLost(error)) this.revoked();
   }
@@ -160,7 +176,8 @@ export class Tenure {
     } catch (error) {
       return this.failed(error);
     }
-    // The guard may have ended the work by now.
+    // The response may have come so late that the guard process (`guard.ts`) has already ended the work. The renewal
+    // must not count then.
     this.check();
     if (this.isOver || term.renewed.steadyMs < this.term.renewed.steadyMs) return;
     this.term = term;

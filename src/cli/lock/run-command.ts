@@ -1,4 +1,11 @@
-/** Runs a command under a lock, so that none of its processes outlives the lock. */
+/**
+ * Runs a command under a lock, so that none of its processes outlives the lock.
+ *
+ * `raftctl lock NAME -- COMMAND` calls this once it is the holder. The command can start other processes, and all of
+ * them together are the work (`work.ts`). The lock is kept until the whole work has ended. If the lock is lost first,
+ * the work gets SIGTERM and then SIGKILL. A second process, the guard (`guard.ts`), does the same if raftctl itself is
+ * killed or stopped.
+ */
 
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -131,7 +138,8 @@ function forwardSignals(child: ChildProcess, work: Work, hasTerminal: boolean): 
       if (hasTerminal && name.startsWith("SIGUSR")) child.kill(name);
       else work.signal(name);
     } else if (!isRunning) {
-      // A shell makes its background processes ignore these two.
+      // Only processes that the command has left behind still run. A shell makes its background processes ignore SIGINT
+      // and SIGQUIT, so they get SIGTERM.
       work.signal("SIGTERM");
     } else if (!hasTerminal) {
       // A terminal sends them to the command itself.

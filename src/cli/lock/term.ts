@@ -1,6 +1,15 @@
-/** Computes how long work may continue after the last renewal of its lease. */
+/**
+ * Computes how long work may continue after the last renewal of its lease.
+ *
+ * `raftctl lock` must end its command before the store gives the lock to another client, even if the store is
+ * unreachable. With a TTL of 60 s, the command gets SIGTERM 47 s after the last successful renewal was sent, and
+ * SIGKILL after 57 s. A `Term` here is the time that one renewal grants, and not a term of Raft.
+ */
 
-/** A moment by two clocks that all processes of a machine share: one stops while it sleeps, and one can be set back. */
+/**
+ * A moment by two clocks that all processes of a machine share. Neither is enough alone: the steady clock stops while
+ * the machine sleeps, and the date can be set back. So the longer of the two durations counts.
+ */
 export interface Instant {
   readonly steadyMs: number;
   readonly dateMs: number;
@@ -14,7 +23,10 @@ export interface Term {
 
 /** The maximum time between SIGTERM and SIGKILL. */
 export const killGraceMs = 10_000;
-/** The remainder of a lease covers clock drift, and the time that a kill takes. */
+/**
+ * The share of the TTL after which all work must have ended. The remainder covers clock drift, and the time that a kill
+ * takes.
+ */
 const usableShare = 0.95;
 const killGraceShare = 0.2;
 

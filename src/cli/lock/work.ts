@@ -1,15 +1,27 @@
-/** Finds and terminates all processes that a command has started. */
+/**
+ * Finds and terminates all processes that a command has started.
+ *
+ * The command of `raftctl lock` and all its descendants are called its work. None of them may outlive the lock.
+ * Following the parents of processes is not enough, because a daemon leaves its parent and its session, and may clear
+ * its environment. So the command also gets a mark, a number that Linux passes on to every descendant (`withMark` in
+ * `processes.ts`). Both raftctl and its guard process (`guard.ts`) keep a `Work`.
+ */
 
 import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { listProcesses, type Process, startOf } from "./processes.ts";
 
-/** Has the ids of all works that a process belongs to, because locks can be nested. */
+/**
+ * The variable with the ids of all works that a process belongs to. There can be several, because locks can be nested.
+ */
 export const workVariable = "RAFT_LOCK_WORK";
-/** Has the mark of the work that a guard watches. With its id, the guard would count as a part of that work. */
+/**
+ * The variable of a guard process with the mark of the work that it watches. It must not have that work's id, because
+ * the guard would then count as a part of the work.
+ */
 export const guardVariable = "RAFT_LOCK_GUARD";
 const pollMs = 25;
-/** Marks are far above any real limit, and fit into 31 bits. */
+/** A mark is stored as a limit of file locks. Marks are far above any real limit, and fit into 31 bits. */
 const firstMark = 2 ** 30;
 
 /**
@@ -18,7 +30,7 @@ const firstMark = 2 ** 30;
  */
 export class Work {
   readonly mark: string;
-  /** With those of nested locks, whose marks replace this one. */
+  /** The work's own mark, and those of nested locks, whose commands get their mark in place of this one. */
   private readonly marks: Set<string>;
   private readonly id: string;
   private readonly owner: number;
@@ -89,7 +101,10 @@ export class Work {
     while (this.signal("SIGKILL")) await sleep(pollMs);
   }
 
-  /** The guard of a nested lock is a part of this work, and names its own. Returns whether a mark is new. */
+  /**
+   * Adds the marks of nested locks. The guard of a nested lock is a part of this work, and its environment has the mark
+   * of the work that it watches. Returns whether a mark is new.
+   */
   private learnMarks(members: readonly Process[]): boolean {
     const { size } = this.marks;
     for (const { environment } of members) {

@@ -1,4 +1,10 @@
-/** Retries the requests of a restore, and says how to resume one that stops. */
+/**
+ * Retries the requests of a restore, and says how to resume one that stops.
+ *
+ * All requests of one restore have its id as their idempotency key, so the server continues a repeated request where it
+ * stopped. After a transient failure, this class repeats the request itself. If it gives up, or the user presses
+ * Ctrl-C, and keys may have been written, it prints the id for `--continue`.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { isTransient } from "../../client/base/errors.ts";
@@ -10,7 +16,10 @@ import { PartlyDone, messageOf } from "../exit.ts";
 const maxAttempts = 5;
 const retryMs = 1000;
 
-/** The groups of one command share an id, and a signal interrupts several of them at once. */
+/**
+ * The id whose interruption has been reported. The groups of one command share an id, and a signal interrupts several
+ * of them at once, but the advice is printed once.
+ */
 let interruptedId: string | undefined;
 
 export class Attempts {
@@ -55,7 +64,8 @@ export class Attempts {
       return failure?.ambiguous === true ? new RaftError(failure.code, messageOf(failure)) : error;
     }
     const code = failure?.code ?? "unreachable";
-    // A retry would be refused again, or reach a successor of the group.
+    // No advice to resume is given if a retry would be refused again, or would reach a new group with the name of a
+    // deleted one.
     const isFinal = code === "idempotency_key_reused" || code === "group_deleted";
     return new PartlyDone(code, messageOf(error), isFinal ? "" : incomplete(this.id));
   }

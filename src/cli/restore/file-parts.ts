@@ -1,4 +1,11 @@
-/** Divides a dump of any format into requests, with the reader and the checks of the server. */
+/**
+ * Divides a dump of any format into requests, with the reader and the checks of the server.
+ *
+ * A dump is a file of keys: an export, which is this store's backup format, or the output of etcd, Consul or Workers
+ * KV. It can be larger than a proxy or the platform allows for one request. So `file-restore.ts` reads it here, and
+ * sends it as numbered parts of one import. Each pass over the file, to check, to write or to compare, must divide it
+ * at the same keys, because the server recognizes a repeated part by its number.
+ */
 
 import { type DumpedEntry, DumpReader, notText } from "../../backup/format/dump.ts";
 import { entryLine, hasEnded } from "../../backup/format/entry.ts";
@@ -15,13 +22,16 @@ import { Progress } from "../terminal/progress.ts";
 import { plainBytes } from "./file-bytes.ts";
 
 /**
- * Below nginx's default limit of 1 MiB, with space for the frame of an export. A longer line is a part by itself. `--continue`
- * relies on the same division.
+ * The size of a part. It is below nginx's default limit of 1 MiB, with space for the first and last line of an export.
+ * A longer line is a part by itself. `--continue` relies on the same division as the first attempt.
  */
 export const partBytes = 980_000;
 /** A value of Workers KV has up to 25 MiB, and must be read to name its key. */
 const maxValueLength = 160 * 1024 * 1024;
-/** The remaining TTL of a key with an expiry time shrinks, which must not move the end of a part. */
+/**
+ * Each TTL counts as this many digits in the size of a part. The remaining TTL of a key with an expiry time shrinks
+ * between two passes, and a shorter number must not move the end of a part.
+ */
 const ttlDigits = 16;
 
 export interface KeySpan {
@@ -77,7 +87,10 @@ export class FileParts {
     yield partOf(at, lines);
   }
 
-  /** After the pass: the revision that the target continues above. */
+  /**
+   * After the pass: the revision of the source, above which the target continues, so that its fencing tokens do not
+   * fall. Undefined unless the file is from etcd, or is a verified export whose keys keep their names.
+   */
   get sourceRevision(): number | undefined {
     const { revision, isOfEtcd, isVerified } = this.dump;
     const succeeds = isOfEtcd || (isVerified && !this.isRenamed);
@@ -143,7 +156,10 @@ function sizeOf({ entry: { lifetime }, text }: Line): number {
   return Buffer.byteLength(text) + 1 + (lifetime === null ? 0 : ttlDigits - String(lifetime.leftMs).length);
 }
 
-/** The part of an export is an export, so that the server checks it, reads it back and restores it in place. */
+/**
+ * Builds the body of a request. Keys from an export are wrapped as an export again, so that the server checks them,
+ * reads them back and restores them in place.
+ */
 function partOf(at: number, lines: readonly Line[]): Part {
   const start = lines[0]?.entry;
   if (start?.source === undefined) {

@@ -1,4 +1,11 @@
-/** Restores a file: checks all of it, writes it, and compares the group with it. */
+/**
+ * Restores a file: checks all of it, writes it, and compares the group with it.
+ *
+ * A file may be damaged near its end, and a restore must find that out before it has overwritten any key. So the whole
+ * file is first sent as a dry run. A small file goes in one request, and a larger one in parts (`file-parts.ts`). If
+ * the file is an export, this store's own backup format, and was sent in parts, a third pass compares the group with
+ * it. `raftctl restore FILE` calls this once for each target group.
+ */
 
 import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
@@ -15,7 +22,10 @@ import { withConverted } from "./etcd-snapshot.ts";
 import { headOf } from "./file-bytes.ts";
 import { FileParts, type KeySpan, overlap, partBytes } from "./file-parts.ts";
 
-/** The server notices a closed connection only when it has read all that was sent. */
+/**
+ * The warning after Ctrl-C. The server notices a closed connection only when it has read all that was sent, and goes on
+ * writing until then.
+ */
 const goesOn =
   "The server may go on writing the keys that it has received, and replace what others write to them meanwhile. " +
   "Wait until the revision of the group stops rising before you repair them.";
@@ -27,9 +37,11 @@ export async function restoreFromFile(
   context: Context,
 ): Promise<ImportResult> {
   return await withConverted(given, context.output, async (path) => {
-    // `--format etcd` is a natural thing to say of a snapshot, which is an export by now.
+    // A user may well give `--format etcd` for a snapshot of etcd. The snapshot has been converted to an export, so the
+    // option is dropped.
     const restore = new FileRestore(path, id, path === given ? flags : { ...flags, format: undefined }, context);
-    // The server checks each token of the system group against the directory of groups in the same request.
+    // A backup of the system group is never divided, because the server checks each token in it against the list of
+    // groups in the same request.
     const isWhole = context.connection.group === "_system" || (await headOf(path, partBytes)).length < partBytes;
     if (isWhole) return await restore.whole();
     return await restore.inParts().catch(async (error: unknown) => {
@@ -72,8 +84,10 @@ class FileRestore {
   }
 
   /**
-   * The server writes the first keys of a longer backup before the last line has proved its revision. It must raise the target
-   * before that, so it is told the revision of the checked file.
+   * Returns the revision of the file, if the server needs it in advance. The server raises the target above the
+   * source's revision before it writes a key, so that fencing tokens do not fall. But it begins to write a longer
+   * backup before the last line has proved that revision. So it is told the revision of the file, which the dry run has
+   * checked.
    */
   private async revisionToState({ verified, created, replaced, skipped }: ImportResult): Promise<number | undefined> {
     if (verified !== true || created + replaced + skipped <= firstWriteKeys) return undefined;

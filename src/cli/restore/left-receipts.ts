@@ -1,4 +1,11 @@
-/** Warns of the receipts that stay in the source when a prefix moves. */
+/**
+ * Warns of the receipts that stay in the source when a prefix moves.
+ *
+ * A receipt is a private key below `_raft/` with the result of a transaction or of `once`, by which a repeated call
+ * does not run twice. It is stored under a name that the application has chosen. `raftctl restore --only acme/` into
+ * another group takes along only the receipts whose names begin with `acme/`. So this looks in the source for receipts
+ * whose names belong to no folder of keys.
+ */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";
 import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";
@@ -6,7 +13,10 @@ import type { Context } from "../context.ts";
 
 /** The keys of transactions' receipts and of `once`. The receipt of an `update` is named after its key, and moves with it. */
 const receipt = /^_raft\/(?:%&)?([^/]*)\/(?:result|once)(?:\/|$)/;
-/** A group whose names belong to no tenant has few such folders, and the first ones show it. */
+/**
+ * How many folders of receipts without a tenant are read. A group has few such folders, and the first ones are enough
+ * for the warning.
+ */
 const maxFolders = 20;
 const maxNames = 3;
 

@@ -26,9 +26,9 @@ export function lossesOf(result: ImportResult, isPreview: boolean, { connection:
 }
 
 /**
- * Throws if the target differs from the backup.
+ * Prints the counts and all warnings of a restore. Throws if the target differs from the backup.
  *
- * @param mayBeEmpty whether a state without keys is no sign of a mistake, as in one of many partitions
+ * @param mayBeEmpty whether a backup without keys is normal and needs no warning, as in one of many partitions
  */
 export async function reportRestore(
   result: ImportResult,

@@ -6,7 +6,7 @@ import type { Output } from "./output.ts";
 
 export interface Frame {
   readonly lines: readonly string[];
-  /** Sentences below them, which may need several lines. */
+  /** Messages below the lines. Unlike those, they are wrapped if they are too wide. */
   readonly notes?: readonly string[];
   readonly intervalMs: number;
   /** Whether the content changes only after a request of another client. */

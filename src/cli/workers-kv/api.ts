@@ -1,4 +1,9 @@
-/** Sends requests to Cloudflare's REST API within its rate limits. */
+/**
+ * Sends requests to Cloudflare's REST API within its rate limits.
+ *
+ * `raftctl sync-kv` reads and writes Workers KV through this class. It waits before a request that would exceed a
+ * limit, and retries transient failures.
+ */
 
 import { warnOfPlainText } from "../../client/base/arguments.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
@@ -92,7 +97,10 @@ function isTransient({ status }: Reply): boolean {
   return status === 429 || status >= 500;
 }
 
-/** `Ratelimit: "default";r=50;t=30` also counts the requests of earlier runs and of other programs. */
+/**
+ * Returns how long to wait before the next request. A header such as `Ratelimit: "default";r=50;t=30` says that 50
+ * requests remain for 30 seconds. Unlike this class, it also counts the requests of earlier runs and of other programs.
+ */
 function pauseSeconds({ status, headers }: Reply): number {
   if (status === 429) return Number(/^\d+$/.exec(headers.get("retry-after") ?? "")?.[0] ?? blockSeconds);
   const quotas = [...(headers.get("ratelimit") ?? "").matchAll(/;\s*r=(\d+);\s*t=(\d+)/g)];

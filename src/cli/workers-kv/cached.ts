@@ -1,4 +1,11 @@
-/** Describes what the caches of Workers KV may still return for a key after a write. */
+/**
+ * Describes what the caches of Workers KV may still return for a key after a write.
+ *
+ * Workers KV is eventually consistent. After `raftctl sync-kv --back` has written a key, a read can still return its
+ * earlier value. That would look like a change by the application, and could be copied back over the newer value. So
+ * each write records the checksums of the versions that may still be cached, and for a while `sync.ts` does not count
+ * those as changes.
+ */
 
 import { checksumOf, secondsLeft, type Write } from "./side.ts";
 
@@ -9,11 +16,14 @@ export interface Cached {
   readonly isReadBack?: true;
 }
 
-/** After one read has shown a write, the next can still reach another cache. */
+/**
+ * How long after a write an earlier version is expected even though a read has shown the new one. The next read can
+ * still reach another cache.
+ */
 const cacheMs = 60_000;
 /**
- * Cloudflare names no upper limit for the delay of a write. The wait must end all the same, because the application may have
- * written the earlier value again.
+ * How long an earlier version is expected if no read has shown the write. Cloudflare names no upper limit for that
+ * delay. The wait must end all the same, because the application may have written the earlier value again.
  */
 const maxDelayMs = 10 * 60_000;
 const maxChecksums = 64;

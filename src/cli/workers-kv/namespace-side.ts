@@ -1,4 +1,10 @@
-/** Reads and writes a namespace of Workers KV through Cloudflare's REST API. */
+/**
+ * Reads and writes a namespace of Workers KV through Cloudflare's REST API.
+ *
+ * This is the Workers KV `Side` of `raftctl sync-kv`. The API allows only 1,200 requests in five minutes, so values are
+ * read in bulk where possible. But a bulk read returns text: it damages binary values, and may drop a byte order mark
+ * at the start of a value. A key for which that can matter is read again by itself, as bytes.
+ */
 
 import type { Json } from "../../client/index.ts";
 import { fromBytes } from "../bytes.ts";
@@ -18,7 +24,10 @@ interface BulkValues {
 const maxNameBytes = 512;
 /** Halving a refused bulk read any further could cost more requests than it saves. */
 const minHalvedKeys = 16;
-/** A namespace of this size is read as bytes: a rehearsal and the cut-over together stay within the rate limit. */
+/**
+ * In a namespace with at most this many keys, each value is read by itself, as bytes. A trial run and the final one
+ * together still stay within the rate limit.
+ */
 const maxExactKeys = 250;
 
 export class NamespaceSide implements Side {

@@ -1,4 +1,10 @@
-/** Records the version of each key that both sides last shared, in a file of JSON lines that only grows. */
+/**
+ * Records the version of each key that both sides last shared, in a file of JSON lines that only grows.
+ *
+ * If a key differs between Workers KV and the store, `raftctl sync-kv` must know which side has changed it. So this
+ * file keeps the base of that three-way merge between runs: a checksum and an expiry time for each key, but no values.
+ * Each line is a list of `KeyState`, and a later state of a key replaces an earlier one.
+ */
 
 import { appendFileSync, createReadStream, mkdirSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,4 +1,14 @@
-/** Carries the changes of one side to the other by a three-way merge, which keeps the target's own changes. */
+/**
+ * Carries the changes of one side to the other by a three-way merge, which keeps the target's own changes.
+ *
+ * `raftctl sync-kv` moves an application from Workers KV to the store, or back, while it may write to both. Simply
+ * copying again would overwrite what it has written to the target since the last run. So the state file (`state.ts`)
+ * has the version of each key that both sides last shared. A key is copied only if the target still has that version,
+ * and it is a conflict if both sides differ from it.
+ *
+ * After a write, Workers KV can return an earlier version for a while. Such a read is called stale here, and does not
+ * count as a change.
+ */
 
 import { splitByCount, splitBySize } from "../../support/split.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -16,7 +26,11 @@ export interface Sync {
   readonly onConflict: "conflict" | "kept" | "outdated";
 }
 
-/** `kept` has changed only in the target, and `outdated` only in the source. `not_visible` was written to Workers KV, which still returns an earlier version. */
+/**
+ * What the comparison of a key has found. `kept` has changed only in the target, and `outdated` only in the source.
+ * `missing` is on neither side, and `large` does not fit into the target. `not_visible` was written to Workers KV,
+ * which still returns an earlier version.
+ */
 type Outcome = "equal" | "missing" | "kept" | "outdated" | "conflict" | "large" | "not_visible";
 
 export interface SyncResult {
@@ -164,7 +178,10 @@ function readBack(pair: Write, sync: Sync): KeyState | undefined {
   return isUnchanged(found, key.shared, side) ? { ...key, cached: { ...cached, isReadBack: true } } : undefined;
 }
 
-/** A stale version is never copied to the store, and does not keep a further change of the store from Workers KV. */
+/**
+ * The outcome for a key of which Workers KV has returned a stale version. That version is never copied to the store. If
+ * the store is the source and has changed the key again, that change is still written to Workers KV.
+ */
 function outcomeOfStale({ name, item }: Write, { source, target, state }: Sync): Outcome {
   const { shared = null } = state.keys.get(name) ?? {};
   if (source.name === "Workers KV" || isUnchanged(item, shared, source)) return "not_visible";
