@@ -1,4 +1,9 @@
-/** The backups of a group: make one, and restore any state since the oldest. */
+/**
+ * The backups of a group: make one, and restore any state since the oldest.
+ *
+ * This view of the console lists the backups in the deployment's R2 bucket. Each row is a full copy of the group with
+ * the changes that followed it, so the dialog can restore any time or revision in that span.
+ */
 
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
@@ -68,7 +73,10 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
   );
 }
 
-/** A Worker does not know its cron triggers, so only a finding shows that none runs. */
+/**
+ * Says whether the group is in the backup plan. A Worker can't read its own cron triggers, so only a finding of the
+ * health check, such as an overdue backup, shows that none runs.
+ */
 function Schedule({ session }: { readonly session: Session }): VNode | null {
   const { backup, health } = useLoaded(() => session.admin.status(), session.group).value ?? {};
   if (!backup) return null;
@@ -92,10 +100,12 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   const [moment, setMoment] = useState(backup.until);
   const [only, setOnly] = useState("");
   const [isExact, setExact] = useState(false);
-  // The group and the prefix that may get the keys: they had none, or the user was warned.
+  // The target group and prefix that have passed the check below: either they had no keys, or the user has been warned
+  // once.
   const [accepted, setAccepted] = useState<string | null>(null);
   const [completed, setCompleted] = useState(0);
-  // A restore that was interrupted continues when it is sent again.
+  // The idempotency key. It stays the same until a field changes or a restore completes, so that an interrupted restore
+  // continues when it is sent again.
   const once = useMemo(() => crypto.randomUUID(), [into, moment, only, isExact, completed]);
   const perform = async (): Promise<void> => {
     const options = { into, ...momentIn(moment), ...(only !== "" && { only }), exact: isExact, idempotencyKey: once };

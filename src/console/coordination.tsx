@@ -1,4 +1,10 @@
-/** Shows locks, elections and leases with their holders and waiters. */
+/**
+ * Shows locks, elections and leases with their holders and waiters.
+ *
+ * The store keeps each lock or election as a queue of keys in one folder, such as `locks/job/`. Each key is a waiter.
+ * The oldest one is the holder, and its creation revision is the fencing token. This view of the console lists those
+ * folders, and lets a user with write access release a lock, end a leadership or revoke a lease.
+ */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -27,10 +33,10 @@ interface Waiter {
 
 interface Queue {
   readonly name: string;
-  /** The first ones, in their order. The first of all holds the lock, or leads. */
+  /** The oldest waiters, in order. The first one holds the lock, or leads. */
   readonly waiters: readonly Waiter[];
   readonly count: number;
-  /** Until the lease of the first one ends. Null if it has ended, or if the user may not read it. */
+  /** The time until the holder's lease ends. Null if it has ended, or if the user may not read it. */
   readonly remainingMs: number | null;
 }
 
@@ -177,7 +183,7 @@ function encodeName(name: string): string {
 async function readQueue(session: Session, kind: string, folder: string): Promise<Queue> {
   const [{ items, count }, page] = await Promise.all([
     readOldest(session, folder, shownWaiters),
-    // These have the times.
+    // Only a list has the time at which each key was written.
     listFolder(session, { prefix: folder }),
   ]);
   const times = new Map(page.items.map((item) => [item.name, item.updatedAt]));

@@ -78,7 +78,10 @@ export function Frame({ session, route, isLive, hasStore, hasClasses, signOut, c
   );
 }
 
-/** The address of the page belongs to its views. */
+/**
+ * Moves the focus to the content. Following the link to `#main` would replace the fragment of the address, which
+ * selects the view.
+ */
 function skip(event: Event): void {
   event.preventDefault();
   document.querySelector<HTMLElement>("#main")?.focus();

@@ -2,7 +2,12 @@
 
 import { timeIn } from "../support/typed-time.ts";
 
-/** @param unit how many of the API's units one typed unit has. With 1 a dot is refused, because it may separate thousands */
+/**
+ * Parses a positive limit. Returns null for an empty field, which means no limit.
+ *
+ * @param unit how many of the API's units one typed unit has. With 1 a dot is refused, because it may separate
+ * thousands
+ */
 export function limitIn(text: string, unit = 1): number | null {
   if (text.trim() === "") return null;
   const isNumber = (unit === 1 ? /^\d+$/ : /^\d*\.?\d+$/).test(text.trim());

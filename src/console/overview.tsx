@@ -1,4 +1,9 @@
-/** The first page: a group's nodes, health, keys and last backup, code to connect with, and its cost. */
+/**
+ * The first page: a group's nodes, health, keys and last backup, code to connect with, and its cost.
+ *
+ * An idle group has stopped its heartbeats so that its nodes can leave memory, and an open console must not keep it
+ * awake. So the page polls the status only while the group is active, and counts the keys only once.
+ */
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -21,7 +26,10 @@ import { Table } from "./table.tsx";
 const intervalMs = 5000;
 const electionMs = 1500;
 
-/** Counting the keys wakes an idle group, whose election must not look like an outage. */
+/**
+ * Returns the status of the group, and asks a second time if it has no leader. The page's count of the keys wakes an
+ * idle group, and the election that follows must not look like an outage.
+ */
 async function settledStatus({ admin }: Session): Promise<GroupState> {
   const state = await admin.status();
   if (state.health?.findings[0]?.code !== "no_leader") return state;

@@ -67,7 +67,7 @@ export function Dialog({ title, children, action, kind = "main", perform, close 
     const opener = document.activeElement;
     element?.showModal();
     return () => {
-      // The event comes later, when another dialog may be open.
+      // The element's `close` event fires later, when another dialog may be open. It must not close that one.
       isGone.current = true;
       // While it is open, nothing else can have the focus.
       element?.close();
@@ -156,7 +156,7 @@ export function Filter({ label, value, onInput }: FilterOptions): VNode {
   );
 }
 
-/** After this time the user wants to know why. */
+/** After this time, `Waiting` adds a hint on why the content may be late. */
 const longMs = 4000;
 const leaderHint = "The Cluster page shows whether the group has a leader.";
 

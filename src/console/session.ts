@@ -41,7 +41,9 @@ export class Session {
     }
   }
 
-  /** The same user during an outage, who can only read what one node has stored. */
+  /**
+   * Returns a session for an outage. It may only read, and its reads return what one node has stored, without a leader.
+   */
   stale(): Session {
     return new Session(this.token, this.group, { ...this.rights, role: "reader" }, { consistency: "stale" });
   }
@@ -62,7 +64,7 @@ export function clearToken(): void {
   localStorage.removeItem(storedToken);
 }
 
-/** The sentence of an error, without its code and without advice for programs. */
+/** The message of an error, without its code and without advice for programs. */
 export function messageOf(error: unknown): string {
   if (error instanceof RaftError) {
     return error.message.slice(error.code.length + 2).replace(" GET /v1/token shows what you may do.", "");

@@ -7,7 +7,7 @@ import { tones } from "./status.ts";
 
 interface Options {
   readonly findings: readonly Finding[] | undefined;
-  /** Null for a user who may not change the members. */
+  /** Null if the user may not change the members. */
   readonly replace: ((id: string) => void) | null;
 }
 

@@ -17,7 +17,11 @@ export interface Replacement {
   readonly region: string;
 }
 
-/** The name for an added node, above all present ones. It includes the region, because an object never moves, even after a failed attempt. */
+/**
+ * Suggests a name for a new node, with a number above those of all present nodes. The name includes the region, because
+ * a Durable Object never moves: after a failed attempt, the same name would lead to the object in the region of that
+ * attempt.
+ */
 export function nextNodeName(nodes: readonly { readonly id: string }[], region = ""): string {
   const last = Math.max(nodes.length, ...nodes.map(({ id }) => Number(/^n(\d{1,9})\b/.exec(id)?.[1] ?? 0)));
   return region === "" ? `n${last + 1}` : `n${last + 1}-${region}`;

@@ -1,4 +1,10 @@
-/** The cluster view: leader, problems, latency and membership changes. */
+/**
+ * The cluster view: leader, problems, latency and membership changes.
+ *
+ * It polls the status and the metrics of one group, and derives the rates of its charts from consecutive readings. An
+ * idle group, whose nodes have stopped their heartbeats and can leave memory, is not polled. Only an admin gets the
+ * buttons that change the members.
+ */
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -28,7 +34,7 @@ interface Observed {
 
 export function ClusterView({ session }: { readonly session: Session }): VNode | null {
   const [action, setAction] = useState<MemberAction | null>(null);
-  // Metrics concern all keys.
+  // The metrics cover all keys, so a token that is limited to prefixes may not read them.
   const hasMetrics = session.rights.prefixes.length === 0;
   const [last, setLast] = useState<Observed | null>(null);
   const observed = useLoaded<Observed>(
@@ -131,7 +137,7 @@ export function Nodes({
   choose,
 }: {
   readonly state: GroupState | ObjectState;
-  /** Null for a user who may not change the members. */
+  /** Null if the user may not change the members. */
   readonly choose: ((action: MemberAction) => void) | null;
 }): VNode | null {
   return (

@@ -21,7 +21,7 @@ interface Options {
   readonly field: Ref<HTMLTextAreaElement>;
   readonly text: string;
   readonly isJson: boolean;
-  /** The line with a mistake. The first line is 1. */
+  /** The line with a syntax error, which is highlighted. The first line is 1. */
   readonly marked: number | undefined;
   readonly onInput: (text: string) => void;
 }

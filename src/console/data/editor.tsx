@@ -1,4 +1,10 @@
-/** Edits a value as text, and saves it only over the version that the user has seen. */
+/**
+ * Edits a value as text, and saves it only over the version that the user has seen.
+ *
+ * The save is conditional on the revision at which editing began. If another client has changed or deleted the key
+ * meanwhile, the editor shows the difference, and lets the user overwrite that change, take it, or go on editing.
+ * `entry.tsx` opens it for a key whose value is text.
+ */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";

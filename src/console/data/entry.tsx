@@ -1,4 +1,10 @@
-/** Shows one key with its actions. */
+/**
+ * Shows one key with its actions.
+ *
+ * This panel of the console's data view opens beside the list of keys. It shows the value, which it keeps up to date
+ * with a watch, and opens the editor, the history and the dialogs that change the key. At an earlier revision, or for a
+ * token that may only read, it offers no changes.
+ */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -147,7 +153,10 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
 
 interface DialogOptions {
   readonly session: Session;
-  /** It follows the key while the dialog covers it, so only its first version counts as seen. */
+  /**
+   * The current version of the key, which the watch keeps updating behind the dialog. The user has seen only the
+   * version at which the dialog opened, so the write is conditional on that one.
+   */
   readonly item: Item;
   readonly done: () => void;
   readonly close: () => void;
@@ -187,7 +196,7 @@ function ReplaceDialog({ session, item, done, close }: DialogOptions): VNode | n
   );
 }
 
-/** A link to the API can't send the token. */
+/** Saves the value from memory, because a link to the API could not send the token. */
 function download({ name, value, contentType }: Item): void {
   const address = URL.createObjectURL(blobOf(value ?? new Uint8Array(0), contentType));
   const link = document.createElement("a");

@@ -1,4 +1,10 @@
-/** Shows the keys of a folder in pages, with actions for all of them. */
+/**
+ * Shows the keys of a folder in pages, with actions for all of them.
+ *
+ * The store has no folders. The console's data view calls a prefix a folder, and groups the keys below it by their next
+ * `/`. A watch reloads the list when a key changes. If the token may not read the whole prefix, the list shows the
+ * token's own prefixes instead. A `revision` of 0 means the present.
+ */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -64,7 +70,8 @@ function Keys(options: FolderOptions): VNode | null {
   const [problem, setProblem] = useState<unknown>();
   const listing = { prefix, revision, reverse };
   const { value, error, isLoading, reload } = useLoaded(() => listFolder(session, listing, pages.current), "");
-  // A reload would discard the one under way, so a busy folder would never be shown again.
+  // A change only marks the list as outdated, and it is reloaded once the current load has ended. A reload at once
+  // would discard that load, so a busy folder would never be shown again.
   const [isOutdated, setOutdated] = useState(false);
   const [dialog, setDialog] = useState<FolderDialog>(null);
   useEffect(() => {

@@ -32,7 +32,10 @@ export interface JsonSyntaxError {
 
 type Expected = "value" | "name" | "colon" | "separator";
 
-/** Returns the first mistake, or null for valid JSON. Browsers word their own errors differently, and some name no line. */
+/**
+ * Returns the first syntax error, or null for valid JSON. Browsers word their own errors differently, and some name no
+ * line.
+ */
 export function findJsonSyntaxError(text: string): JsonSyntaxError | null {
   if (parses(text)) return null;
   const closers: string[] = [];
@@ -48,7 +51,10 @@ export function findJsonSyntaxError(text: string): JsonSyntaxError | null {
   return { line: text.slice(0, offset).split("\n").length, advice: `expected ${wordsFor(expected, closers.at(-1))}` };
 }
 
-/** Returns what may follow a part, or null if the part is a mistake. Updates `closers`, the brackets that are due. */
+/**
+ * Returns what may follow a part, or null if the part is invalid here. Updates `closers`, the closing brackets that are
+ * due.
+ */
 function advance(expected: Expected, one: string, before: string, closers: string[]): Expected | null {
   const closer = closers.at(-1);
   if (one === closer && (expected === "separator" || before === "[" || before === "{")) {

@@ -10,7 +10,9 @@ const probeMs = 2000;
 const pauseMs = 1000;
 
 /**
- * Probes once for each address, and repeatedly until a read succeeds. A group that is only slow has no outage.
+ * Returns whether the group has an outage. It tries a read whenever the address changes, and repeats it until one
+ * succeeds. A failed read counts as an outage only if the group's status says that it is unavailable, and not if it is
+ * only slow.
  *
  * @param address changes when the view reads something else
  */

@@ -1,4 +1,11 @@
-/** Reads and writes keys of the group through the public API. */
+/**
+ * Reads and writes keys of the group through the public API.
+ *
+ * All components of the console's data view call the store through these functions. A key can be any bytes, so they
+ * pass it as a `name`, its text form for addresses (`names.ts`). A folder is a prefix that ends with `/`. Writes take
+ * the version that the user has seen, and fail if the key has changed since. Where the client would round the numbers
+ * in a key's metadata, they call the HTTP API directly.
+ */
 
 import { percent } from "../../client/base/bytes.ts";
 import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
@@ -65,7 +72,8 @@ async function listPage(
 ): Promise<Page> {
   const page = await session.client.list({
     prefix: bytesOfName(prefix),
-    // There each name would be a folder with one key.
+    // The store's own keys below `_raft/` are listed without folders, because each name there would be a folder with
+    // one key.
     ...(!prefix.startsWith(reservedPrefix) && { delimiter: "/" }),
     keysOnly: true,
     limit: pageItems,
@@ -128,7 +136,10 @@ export async function readItem(session: Session, name: string, revision = 0, fir
   return itemOf(entryOf(json), json["updated_by"] as string | undefined);
 }
 
-/** The uses of a sliding limit fit, which the list adds up. */
+/**
+ * How many bytes of a value are read for its preview in a list. That is enough for the whole value of a sliding rate
+ * limit, whose uses the preview adds up.
+ */
 const beginningBytes = 2560;
 const maxBatchKeys = 100;
 const maxLargeReads = 4;
@@ -159,7 +170,10 @@ const { parse, rawJSON } = JSON as unknown as {
   readonly rawJSON?: (text: string) => unknown;
 };
 
-/** `JSON.stringify` writes the integers of the metadata with the digits that they had. */
+/**
+ * Reads JSON from the API without rounding its large integers, so that `JSON.stringify` writes the metadata with the
+ * digits that it had.
+ */
 async function readExactly<Value>(session: Session, path: string): Promise<Value> {
   return parseExactly(await (await session.admin.request(path)).text()) as Value;
 }

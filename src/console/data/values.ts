@@ -1,4 +1,9 @@
-/** Classifies values, and formats them for the page. */
+/**
+ * Classifies values, and formats them for the page.
+ *
+ * A stored value can be any bytes. The console's data view uses these functions to show it as JSON, text, a picture or
+ * a hex dump, to preview it in one line, and to compare two versions line by line.
+ */
 
 import type { Entry } from "../../client/index.ts";
 

@@ -1,4 +1,9 @@
-/** Many clients that write at the same time. */
+/**
+ * Many clients that write at the same time.
+ *
+ * The console's live view offers this load, so that the user can see its effect on the one client whose writes are
+ * drawn.
+ */
 
 import { useEffect } from "preact/hooks";
 import type { Session } from "../session.ts";
@@ -6,7 +11,10 @@ import { absentKey, Writer } from "./writer.ts";
 
 export const loadClients = 20;
 
-/** Their writes travel together: a browser has six connections to a server, and the measured client needs its own. */
+/**
+ * Sends the writes of all simulated clients as one batch, again and again. A browser has six connections to a server,
+ * and the measured client needs one of its own.
+ */
 export function useLoad(session: Session, isOn: boolean): void {
   useEffect(() => {
     if (!isOn) return undefined;

@@ -1,4 +1,10 @@
-/** The nodes in a ring, with the messages that move between them. */
+/**
+ * The nodes in a ring, with the messages that move between them.
+ *
+ * This is the console's picture of a group, as SVG. The overview draws only the nodes and their roles. The live view of
+ * a local cluster also passes the Raft messages that the emulator has recorded, which fly between the nodes as dots,
+ * and the faults that the user has caused.
+ */
 
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -9,7 +15,7 @@ import type { Fault, SeenMessage } from "./stage.ts";
 const middle = { x: 320, y: 215 };
 const ring = 148;
 const nodeRadius = 44;
-/** Real messages take a millisecond here, which is too fast to see. */
+/** The duration of a dot's flight. A real message takes a millisecond in a local cluster, which is too fast to see. */
 const flightMs = 520;
 /** Heartbeats come so often that only some are shown. */
 const heartbeatPauseMs = 420;
@@ -17,7 +23,7 @@ const heartbeatPauseMs = 420;
 interface SceneOptions {
   readonly state: GroupState;
   readonly faults?: Readonly<Record<string, Fault>>;
-  /** Those that have arrived since the last time. */
+  /** The messages that were recorded since the previous poll. */
   readonly messages?: readonly SeenMessage[];
 }
 

@@ -1,4 +1,10 @@
-/** Calls the routes that show messages and inject faults, which only a local cluster has. */
+/**
+ * Calls the routes that show messages and inject faults, which only a local cluster has.
+ *
+ * A cluster of `raftctl dev` or `npm start` runs its nodes inside the wrappers of `src/emulator`. Their routes below
+ * `/_durable-raft/` are called the stage here. They report the recent Raft messages and the end of each node's log, and
+ * can stop, cut off or slow down a node. The console offers its live view only if they respond.
+ */
 
 import type { Session } from "../session.ts";
 

@@ -1,4 +1,10 @@
-/** The live cluster: watch it, stop a node while a client writes, and see the gap that the client felt. */
+/**
+ * The live cluster: watch it, stop a node while a client writes, and see the gap that the client felt.
+ *
+ * Only a cluster on this machine has this view, because it needs the emulator's routes for messages and faults
+ * (`stage.ts`). The page itself is the client: one `Writer` writes to the group all the time, and another to a plain
+ * Durable Object without replication, for comparison. A gap is a time in which a writer gets no write acknowledged.
+ */
 
 import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
