@@ -1,14 +1,25 @@
-/** The leader of each term, and all votes. */
+/**
+ * The leader of each term, and all votes.
+ *
+ * It checks two safety rules of Raft for the laboratory and the simulator: a term has at most one leader, and a node
+ * votes at most once in a term. Each method throws a `Violation` if its event breaks one of them.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import { demand } from "./violation.ts";
 
 export class Elections {
   private readonly leaders = new Map<number, string>();
-  /** By storage: a node that lost its storage does not vote any more. */
+  /**
+   * The vote in each term, by an object that stands for the voter's storage. A node that has lost its storage does not
+   * vote any more.
+   */
   private readonly votes = new WeakMap<object, Map<number, NodeId>>();
 
-  /** Records a leader. A term has one leader, and a restarted node does not lead the same term again. */
+  /**
+   * Records a leader, and returns whether it is the first one of this term. A term has one leader. The simulator names
+   * a leader by its node and its start, such as `n1, 2`, so a restarted node must not lead the same term again either.
+   */
   leads(term: number, leader: string): boolean {
     const known = this.leaders.get(term);
     demand(

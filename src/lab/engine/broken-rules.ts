@@ -1,10 +1,16 @@
-/** Breaks a rule of Raft from outside the core, to show what the rule prevents. */
+/**
+ * Breaks a rule of Raft from outside the core, to show what the rule prevents.
+ *
+ * The laboratory lets a visitor switch off one safety rule, and then see how a committed write is lost or a read
+ * returns an old value. The core has no such switches. So each function here wraps an event of a node, and changes the
+ * node's state or methods around it.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import { majorityReached } from "../../raft/quorum.ts";
 import type { Host } from "./host.ts";
 
-/** Each one runs an event of a node in place of its host. */
+/** The rules by their names. Each function must call `event`, which passes the event to the node. */
 export const brokenRules = {
   /** A leader commits whatever a majority stores, also an entry of an earlier term (Raft paper, section 5.4.2). */
   "count-replicas": (node: Host, event: () => void): void => {

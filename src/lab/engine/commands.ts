@@ -1,4 +1,11 @@
-/** The commands of scenarios: those of etcd/raft's interaction tests, and a few additions. */
+/**
+ * The commands of scenarios: those of etcd/raft's interaction tests, and a few additions.
+ *
+ * A scenario is a script that drives a Raft group in memory one step at a time, with lines such as `campaign S1` or
+ * `deliver-msgs S2`. The laboratory's stories, its buttons, and the conformance tests against etcd/raft all use this
+ * language. `perform` parses one line, and calls the matching method of the `ScenarioGroup`. `../stories/README.md`
+ * lists the commands.
+ */
 
 import { leaveJoint } from "../../raft/configuration-change.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
@@ -11,7 +18,7 @@ import type { ScenarioGroup } from "./scenario-group.ts";
 
 export interface Words {
   readonly name: string;
-  /** Words that are only there for the reader. */
+  /** The words after the name that are not options, such as the ids of nodes. */
   readonly plain: readonly string[];
   /** The values of `name=` options. */
   readonly options: ReadonlyMap<string, string>;

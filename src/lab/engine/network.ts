@@ -1,4 +1,9 @@
-/** The nodes of a group in memory, with the messages between them. */
+/**
+ * The nodes of a group in memory, with the messages between them.
+ *
+ * Nothing is delivered by itself. A message stays in `network` until a scenario or a test takes it out, and decides
+ * whether it arrives. The `witness` checks the invariants of Raft for each message and after each action.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";

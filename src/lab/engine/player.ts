@@ -1,4 +1,10 @@
-/** A node of a scenario, which holds its messages until the scenario sends them. */
+/**
+ * A node of a scenario, which delays its messages until the scenario sends them.
+ *
+ * The scenarios of etcd/raft count time in ticks, and set a node's election timeout directly. This core counts
+ * milliseconds, and draws its timeouts at random. So a `Player` maps ticks to milliseconds, and supplies the "random"
+ * number that gives the wanted timeout. In a scenario with `real-time`, the timeouts come from the seed instead.
+ */
 
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
@@ -63,7 +69,10 @@ export class Player extends Host {
   }
 }
 
-/** The position of a timeout in the range of timeouts, which is one millisecond wide. */
+/**
+ * Returns the "random" number that gives a timeout of so many ticks. The core multiplies it by the width of the range
+ * of timeouts, which is one millisecond here, and adds the shortest timeout.
+ */
 function fractionOf(ticks: number): number {
   return ticks * tickMs - electionMinMs;
 }

@@ -1,8 +1,13 @@
 /**
  * Runs the commands of a scenario on a group of cores, one step at a time.
  *
- * As in the interaction tests of etcd/raft, a node at first runs a turn only on command, and has a clock of its own. After
- * `useRealTime`, its turns follow each event, as they do in a deployment, and all nodes share one virtual clock.
+ * A core is the Raft algorithm of one node, without I/O. A scenario is a script that decides when each node acts and
+ * which messages arrive (`commands.ts`). The laboratory and the conformance tests use this class, and observe it as its
+ * `Audience`.
+ *
+ * In a turn, a node does the work that follows from an event: it saves, applies and sends. As in the interaction tests
+ * of etcd/raft, a node at first runs a turn only on command, and has a clock of its own. After `useRealTime`, its turns
+ * follow each event, as they do in a deployment, and all nodes share one virtual clock.
  */
 
 import { InvariantError } from "../../raft/assert.ts";
@@ -188,7 +193,8 @@ export class ScenarioGroup {
   }
 
   /**
-   * For a refused change, etcd/raft appends an empty entry and this core appends none. This keeps the indexes equal.
+   * Proposes a change of members. For a refused change, etcd/raft appends an empty entry and this core appends none. So
+   * this proposes an empty command then, to keep the indexes equal to those in etcd/raft's scenarios.
    */
   proposeChange(id: NodeId, change: ConfigurationChange): void {
     const proposer = this.proposerFor(id);
@@ -314,7 +320,7 @@ export class ScenarioGroup {
     this.act(id, (player) => player.restart());
   }
 
-  /** Sends the held messages of a node. Returns false if there were none. */
+  /** Sends the delayed messages of a node. Returns false if there were none. */
   private flush({ delayed }: Player): boolean {
     const messages = delayed.splice(0);
     for (const message of messages) this.send(message);
@@ -347,15 +353,19 @@ export class ScenarioGroup {
     return this.cluster.isCut(message) ? "cut off" : null;
   }
 
-  /** Followers of etcd/raft forward proposals. Here the caller follows the leader, so the stage does that. */
+  /**
+   * Returns the node that gets a proposal for `id`: its leader if that is running, or else the node itself. Followers
+   * of etcd/raft forward proposals to the leader. This core leaves that to its caller.
+   */
   private proposerFor(id: NodeId): NodeId {
     const { leader } = this.raft(id);
     return leader !== null && this.cluster.nodes.get(leader)?.down === false ? leader : id;
   }
 
   /**
-   * Ends a turn after each event. etcd/raft sends messages during the event, and this core at the end of the turn. That
-   * would also commit the entries of an only voter, which etcd/raft leaves to the next `Ready`.
+   * Runs a leader's turn right after a proposal or a tick. etcd/raft creates its messages during the event, but this
+   * core only at the end of the turn, so the scenarios would otherwise differ. A leader without peers is left out: its
+   * turn would also commit its entries, which etcd/raft leaves to the next `Ready`.
    */
   private endTurn(id: NodeId): void {
     const { leadership } = this.raft(id);

@@ -1,4 +1,10 @@
-/** Draws a scene: the nodes in a ring, the client beside them, and the messages on their way. */
+/**
+ * Draws a scene: the nodes in a ring, the client beside them, and the messages on their way.
+ *
+ * This is the main picture of the laboratory, a page that shows Raft at work. It renders one `Scene`, the state of the
+ * group at a moment, as SVG. In the introductory lesson it shows terms, timers and votes only after a caption has
+ * introduced their words (`shows`). A click on a node or a message opens a card with its fields.
+ */
 
 import type { VNode } from "preact";
 import { termClass } from "../../console/shared/logs.tsx";
@@ -178,7 +184,7 @@ function TripMark({ trip, from, to, shows, inspect }: TripOptions): VNode {
   const angle = Math.atan2(to.y - from.y, to.x - from.x);
   const tip = { x: (width / 2 + 1) * Math.cos(angle), y: 11 * Math.sin(angle) };
   const kind = message === null ? `message of-client ${isClient(trip.to) ? "reply" : ""}` : messageClass(message);
-  // A message that moves would be gone before the end of a click.
+  // The card opens when the pointer goes down, because a moving message would be gone before the end of a click.
   return (
     <g
       class={kind}

@@ -1,4 +1,10 @@
-/** Lays out the laboratory, with the controls for its story and its time. */
+/**
+ * Lays out the laboratory, with the controls for its story and its time.
+ *
+ * The laboratory is a page that runs the real Raft core in the browser. It tells stories, scripted scenarios with a
+ * caption for each step. The visitor can take over at any step, and time then runs freely. A `Plan` describes both, and
+ * each control here computes another plan and shows it. Its `atMs` is null until the visitor takes over.
+ */
 
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -112,7 +118,8 @@ function Choices({ stories, playback, jump }: PartOptions): VNode {
     show(startOf(id, isFree ? Math.ceil(Math.random() * 9999) : 1));
     setPlaying(isFree);
   };
-  // A story's captions hold only for its own rule, so another rule leads to the story that shows its damage.
+  // Each story has captions for at most one broken rule. If the visitor breaks another one during a story, the page
+  // changes to the story that shows the damage of that rule.
   const breakRule = (name: string): void => {
     const home = stories.find(({ rule }) => rule === name);
     if (plan.atMs !== null || !stories.includes(story)) show(run.with(`break-rule ${name}`));

@@ -22,7 +22,7 @@ interface Journey {
   readonly startMs: number;
   /** The progress at `startMs`. */
   readonly start: number;
-  /** The progress at which it waits for its turn. */
+  /** The progress at which the message stands still until its arrival is due. */
   rest: number;
   end: { readonly atMs: number; readonly progress: number } | null;
 }

@@ -1,4 +1,10 @@
-/** Words the events of a run that has no captions, because the visitor has taken it over. */
+/**
+ * Words the events of a run that has no captions, because the visitor has taken it over.
+ *
+ * A story of the laboratory has a written caption for each step. Once the visitor crashes nodes or drops messages, no
+ * caption fits. `run.ts` then shows one line for the latest event, which these functions derive from the visitor's
+ * command or from a node's state before and after it.
+ */
 
 import type { ProposalRefusal } from "../../raft/core.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -8,7 +14,7 @@ import { wordsOf } from "../engine/commands.ts";
 import type { Look } from "../engine/scenario-group.ts";
 import { configurationText } from "../engine/wording.ts";
 
-/** Returns a sentence on the most important change of a node, or null if none is worth one. */
+/** Describes the most important change of a node. Returns null if none is worth a line. */
 export function changeSentence(id: NodeId, before: Look, after: Look): string | null {
   const { role, term, leader, vote } = after;
   if (role !== before.role || (role === "candidate" && term !== before.term)) {
@@ -92,7 +98,7 @@ export const hints: Readonly<Record<BrokenRule, string>> = {
     "Switch check-quorum off. Cut the leader from all, and wait for a second leader. Write there, wait for the commit, and read at the first leader.",
 };
 
-/** Says what the visitor has done. If a node reacts at once, its sentence replaces this one. */
+/** Says what the visitor has done. If a node reacts at once, the description of its reaction replaces this one. */
 export function actionSentence(command: string, broken: BrokenRule | null): string {
   const { name, plain } = wordsOf(command);
   const [first = "", second = ""] = plain;

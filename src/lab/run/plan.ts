@@ -1,4 +1,10 @@
-/** Describes a run so completely that a link can replay it. */
+/**
+ * Describes a run so completely that a link can replay it.
+ *
+ * A run of the laboratory first plays a story, a scripted scenario, up to some step. The visitor can then take over:
+ * time runs, and each action is recorded with its time. The Raft core is deterministic, so the story, the step and
+ * those actions reproduce the whole state. Free play is a story of one step that only creates a group.
+ */
 
 import { packageVersion } from "../../protocol/version.ts";
 import { freePlay, type Story } from "./story.ts";

@@ -1,4 +1,10 @@
-/** Follows the writes and reads of a run as their clients see them. */
+/**
+ * Follows the writes and reads of a run as their clients see them.
+ *
+ * The laboratory shows a client beside the nodes, and a list of its requests with their outcomes. `run.ts` reports each
+ * request here, and each event of a node. The state machine is a single value, which each write replaces. If the
+ * visitor has broken a rule of Raft, this is where a lost write or an outdated read is detected.
+ */
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { ScenarioGroup } from "../engine/scenario-group.ts";
@@ -39,7 +45,10 @@ export class Requests {
   private readonly writes: Write[] = [];
   private reads: Read[] = [];
 
-  /** While the first client waits for another node, the second one asks. */
+  /**
+   * Returns the client that sends the next request to this node. That is the first one, unless it still waits for a
+   * response from another node.
+   */
   clientAt(node: NodeId): string {
     const last = this.all.findLast(({ client }) => client === clients[0]);
     // A client is not told that its write can no longer be committed.

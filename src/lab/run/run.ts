@@ -1,6 +1,11 @@
 /**
  * Plays a plan on a group of cores, and keeps what the page shows of it.
  *
+ * This is the model behind the laboratory's page. A core is the Raft algorithm of one node, here with a disk and a
+ * network in memory. A `Plan` names a story, which is a scripted scenario, and the step up to which it is played. The
+ * visitor can take over there, and the plan then also has the elapsed time and the visitor's actions. The run observes
+ * its group as an `Audience`, and collects the captions, the trace and the violations.
+ *
  * The state is a function of the plan alone. A run can only go forward, so going back starts a new one.
  */
 
@@ -23,7 +28,7 @@ import { newWordsOf, type Story } from "./story.ts";
 const keptLines = 60;
 /** How long the picture marks a lost message once time runs. */
 const lossShownMs = 600;
-/** The film rests after these commands, because they change the picture without a message. */
+/** The animation of a step pauses after these commands, because they change the picture without a message. */
 const suddenCommands = new Set(["crash", "restart", "campaign", "partition", "heal"]);
 const suddenRestMs = 500;
 
@@ -31,7 +36,7 @@ export class Run implements Audience {
   readonly story: Story;
   readonly group: ScenarioGroup = new ScenarioGroup(this);
   requests = new Requests();
-  /** The events of the last step; null for the first step, and after a takeover. */
+  /** The animation of the last step's events; null for the first step, and after a takeover. */
   film: Film | null = null;
   /** The first violation of each property. */
   readonly violations: Violation[] = [];
@@ -39,7 +44,7 @@ export class Run implements Audience {
   sentence = "";
   /** The last message that has arrived or was lost, in words. */
   lastMessage = "";
-  /** The trace of the last step, or the end of that since the takeover. */
+  /** The trace of the last step, or after a takeover its latest lines. */
   lines: readonly string[] = [];
   private losses: { readonly message: Message; readonly atMs: number }[] = [];
   /** The command that is being performed. */
@@ -177,7 +182,7 @@ export class Run implements Audience {
     if (this.violations.every(({ rule }) => rule !== violation.rule)) this.violations.push(violation);
   }
 
-  /** Returns a sentence if the node has not granted the request that it has just handled. */
+  /** Says why the node has not granted the request that it has just handled. Returns null if it has granted it. */
   private refusalOf(request: RequestVote, voter: Look): string | null {
     const reply = this.group.flights
       .map(({ message }) => message)

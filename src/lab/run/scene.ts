@@ -1,4 +1,9 @@
-/** Copies what the page draws of a run at one moment. */
+/**
+ * Copies what the page draws of a run at one moment.
+ *
+ * A run of the laboratory changes its Raft nodes in place. The animation of a step needs their state after each of its
+ * events, so a `Scene` is a copy with only what the picture and the table of logs show.
+ */
 
 import { Candidate } from "../../raft/candidate.ts";
 import { isMember, isVoter, members } from "../../raft/configuration.ts";

@@ -1,4 +1,9 @@
-/** Divides a scenario file into the steps of a story. */
+/**
+ * Divides a scenario file into the steps of a story.
+ *
+ * The laboratory tells each file of `../stories/` as a story. The comments of the file are the captions, and the
+ * commands below a comment are what happens in that step. `../stories/README.md` describes the format.
+ */
 
 import { type BrokenRule, brokenRuleOf } from "../engine/broken-rules.ts";
 import { type Paragraph, paragraphsOf, titleOf } from "../engine/scenario-file.ts";
@@ -6,7 +11,7 @@ import { type Paragraph, paragraphsOf, titleOf } from "../engine/scenario-file.t
 export interface Step {
   /** The heading of the part of the story to which the step belongs; empty if it has no parts. */
   readonly chapter: string;
-  /** One sentence on what happens and why. A word that it introduces stands between asterisks. */
+  /** A short text on what happens and why. A word that it introduces stands between asterisks. */
   readonly caption: string;
   /** Replaces the caption if the story's rule is broken; null if the step is the same then. */
   readonly brokenCaption: string | null;
