@@ -36,7 +36,7 @@ interface CfProject {
   readonly files: readonly string[];
 }
 
-/** Throws an `Error` that names the mistake. The default mode is that of `cf dev`. */
+/** Throws an `Error` that says what is invalid. The default mode is that of `cf dev`. */
 export async function readCfProject(file: string, mode = "development"): Promise<CfProject> {
   const path = dirname(file);
   const { result, dependencies } = await (

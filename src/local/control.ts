@@ -1,4 +1,10 @@
-/** Calls the routes that the emulator adds to a Worker. */
+/**
+ * Calls the routes that the emulator adds to a Worker.
+ *
+ * A local cluster bundles the user's Worker with the wrappers of `src/emulator`. They serve control routes below
+ * `/_durable-raft/`, through which `raftctl dev` and `durable-raft/testing` stop nodes, move the clock or fire the cron
+ * trigger. Up to 0.5.0 these routes were below `/live/`, where they are still served.
+ */
 
 import { controlPath, covers, earlierPath } from "../emulator/control-path.ts";
 

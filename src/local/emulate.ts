@@ -1,4 +1,11 @@
-/** Bundles a project's Worker with the wrappers of `src/emulator`, which cause faults and delays. */
+/**
+ * Bundles a project's Worker with the wrappers of `src/emulator`, which cause faults and delays.
+ *
+ * `raftctl dev` and `durable-raft/testing` must be able to stop a node or delay its messages, but a deployed Worker
+ * must contain no such code. So they run a generated entry module, which imports the project's own, and exports its
+ * Worker and its node class in wrapped form. The host is the project that has the store's nodes, which may be a second
+ * Worker.
+ */
 
 import { resolve } from "node:path";
 import { localObjectBinding } from "../env.ts";

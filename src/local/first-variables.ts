@@ -1,4 +1,10 @@
-/** Gives a new deployment of this package's own wrangler.toml the variables of a new project. */
+/**
+ * Gives a new deployment of this package's own wrangler.toml the variables of a new project.
+ *
+ * A project from `raftctl init` gets variables such as `RAFT_FORMAT` in its configuration. The wrangler.toml of this
+ * repository can't contain them: a clone that is already deployed would get them with its next pull, and could then no
+ * longer roll back. So they are added only when a deployment or a local state folder is first created.
+ */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,8 +15,8 @@ import { readMembers } from "../env.ts";
 type Variables = Readonly<Record<string, unknown>>;
 
 /**
- * Returns the variables of a new project that wrangler.toml leaves out, with its own value where it has one. The file can't ship
- * them: a deployed clone would get them with a pull, and lose its rollback.
+ * Returns the variables of a new project that the shipped wrangler.toml leaves out. Where `configured` has one of them,
+ * its value is kept.
  */
 export function firstVariables(configured: Variables): Variables {
   const regions = readMembers(configured).flatMap(({ locationHint = "" }) =>

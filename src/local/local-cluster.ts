@@ -1,4 +1,11 @@
-/** Runs a whole cluster in one workerd process: each node as an object, behind the Worker that serves the API. */
+/**
+ * Runs a whole cluster in one workerd process: each node as an object, behind the Worker that serves the API.
+ *
+ * `raftctl dev`, `npm start` and `durable-raft/testing` all start their cluster here, from a `Project` that has been
+ * read from a Wrangler configuration. This file adds the variables for one machine, locks the folder of the state, and
+ * starts the Workers in Miniflare. A project can consist of several Workers. The one that has the store's nodes is
+ * called the host, and need not be the main one.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkNodeSettings } from "../env.ts";
@@ -15,7 +22,7 @@ export interface ClusterSettings {
   readonly statePath: string;
   /** The port of 127.0.0.1 to listen on; by default 0, which selects a free one. */
   readonly port?: number;
-  /** The same for the Worker that has the nodes, if that is not the main Worker. */
+  /** The port of the Worker that has the nodes, if that is not the main Worker. */
   readonly hostPort?: number;
   /** The members of a new group; by default those of wrangler.toml. */
   readonly members?: readonly MemberSpecification[];

@@ -4,7 +4,10 @@ import { readFileSync } from "node:fs";
 
 const lookMs = 250;
 
-/** Calls back when npm or its shell has ended. If another program started this process, that program may end first. */
+/**
+ * Calls back when npm or its shell has ended. It does nothing unless npm has started this process, because another
+ * parent may end before this process does.
+ */
 export function onOrphaned(orphaned: () => void): void {
   if (process.env["npm_lifecycle_event"] === undefined) return;
   const first = ancestry();
@@ -16,7 +19,10 @@ export function onOrphaned(orphaned: () => void): void {
   timer.unref();
 }
 
-/** Debian's shell stays between npm and its script, so the parent of that shell counts too. Those of macOS make way. */
+/**
+ * Returns a text that changes when this process loses its parent. Debian's shell stays between npm and its script, so
+ * the parent of that shell counts too. The shells of macOS replace themselves with the script.
+ */
 function ancestry(): string {
   try {
     const stat = readFileSync(`/proc/${process.ppid}/stat`, "utf8");

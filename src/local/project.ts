@@ -1,4 +1,11 @@
-/** Reads a project's Wrangler configuration, to run the same deployment on this machine. */
+/**
+ * Reads a project's Wrangler configuration, to run the same deployment on this machine.
+ *
+ * `raftctl dev` and `durable-raft/testing` run the user's Worker with its real bindings, variables and secrets. This
+ * file reads them with the project's own Wrangler, and returns a `Project`, which `emulate.ts` bundles and
+ * `local-cluster.ts` starts. A project may instead have a `cloudflare.config.ts` for Cloudflare's `cf` tool. "Shipped"
+ * refers to the Worker and the wrangler.toml of this package, which run if the user has none.
+ */
 
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, extname, join, resolve } from "node:path";
@@ -146,7 +153,8 @@ function readRaw(file: string, path: string): { readonly env?: object } {
 }
 
 /**
- * Reads all bindings as `wrangler dev` does, with the secrets of `.dev.vars`. Throws an `Error` that names the mistake.
+ * Reads all bindings as `wrangler dev` does, with the secrets of `.dev.vars`. Throws an `Error` that says what is
+ * invalid.
  *
  * @param environment the name of an `[env]` in the configuration
  */
@@ -213,7 +221,10 @@ function warnOfUtf16(file: string): void {
   }
 }
 
-/** Wrangler at most warns of a setting outside of `vars`, and the Worker never sees it. A guard would stay off. */
+/**
+ * Warns of a variable of this package that is outside of `vars`. Wrangler at most warns of it, and the Worker never
+ * sees it, so a protection that the variable should enable would stay off.
+ */
 function warnOfMisplaced(file: string, table: unknown, path = ""): void {
   if (typeof table !== "object" || table === null) return;
   for (const [name, value] of Object.entries(table)) {

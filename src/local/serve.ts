@@ -1,4 +1,10 @@
-/** Runs a local cluster in a terminal until Ctrl-C: the body of `npm start` and `raftctl dev`. */
+/**
+ * Runs a local cluster in a terminal until Ctrl-C: the body of `npm start` and `raftctl dev`.
+ *
+ * It prepares the folder of the state, starts the cluster, and prints its address with commands to try. From then on it
+ * prints each change of the leader, and lets the digit keys stop and start nodes. If the Worker is the user's own, a
+ * change of its files rebuilds it, and restarts the cluster with the same data.
+ */
 
 import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
@@ -76,7 +82,8 @@ export async function serve(
   void whenChanged(
     project.files ?? [],
     async () => {
-      // After a mistake in the code, the cluster keeps running the last version.
+      // If the changed code does not compile, this throws before the cluster is stopped, so the last version keeps
+      // running.
       const changed = await build();
       if (isRunning) await cluster.stop();
       isRunning = false;

@@ -19,7 +19,7 @@ export function claimStateFolder(statePath: string): void {
     throw new Error(`no state can be kept in ${statePath}: ${reason}`, { cause: error });
   }
   const entries = readdirSync(statePath);
-  // A first start with a mistake in the project leaves only the log.
+  // A first start that fails because the project is invalid leaves only the log.
   if (entries.every((name) => name === "nodes.log") || entries.includes(lockName)) return;
   throw new Error(`${statePath} is not empty, and not the state of a cluster: nothing was changed there`);
 }

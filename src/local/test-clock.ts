@@ -1,11 +1,21 @@
-/** Moves the clocks of a test's Workers together, and carries them over a restart. */
+/**
+ * Moves the clocks of a test's Workers together, and carries them over a restart.
+ *
+ * This implements `advance` of `durable-raft/testing`. Each Worker of a test cluster has a clock that runs ahead of the
+ * real one by an offset, which a control route raises. A long advance is made in several jumps, with a stop at each
+ * timer of a replicated object. The offsets are in the Workers' memory, so this class saves them before a restart, and
+ * puts them into the new bundles.
+ */
 
 import { type ClockState, stateGlobal } from "../emulator/clock/state.ts";
 import { type Address, control } from "./control.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import { hostOf, type Project } from "./project.ts";
 
-/** Each stop takes a commit. An hourly alarm has 744 in a month, but one for each second would hold a test for hours. */
+/**
+ * The most timers at which one advance stops. The remaining time then passes in one jump. Each stop takes a commit. An
+ * hourly alarm has 744 stops in a month, but an alarm for each second would delay a test for hours.
+ */
 const maxStops = 1000;
 const maxAdvanceMs = 100 * 366 * 86_400_000;
 

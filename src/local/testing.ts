@@ -144,7 +144,10 @@ interface Running extends LocalCluster {
   readonly storeUrl: string;
 }
 
-/** A bound for what hangs, not for what is slow on a busy machine. */
+/**
+ * How long a cluster may take to start. It is meant to end a start that hangs, and not one that is slow on a busy
+ * machine.
+ */
 const readyMs = 120_000;
 
 /**
@@ -174,7 +177,10 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   }
 }
 
-/** Such a warning explains why a test loses rows, which its assertion does not. */
+/**
+ * The default for `onLog`, which prints only a `machine_warning`. Such a warning explains why a test loses rows, which
+ * the failed assertion does not.
+ */
 function printMachineWarning(line: string): void {
   if (line.includes('"event":"machine_warning"')) print(line);
 }
@@ -204,7 +210,8 @@ async function run(release: Release, place: ClusterSettings, project = release.p
       return { ...running, storeUrl: await storeAddress(started.host) };
     }
     await started.untilReady(readyMs);
-    // That was a read of `default`, which the test itself may never use.
+    // The wait for a leader has read from `default`, which the test itself may never use. So that use is collected and
+    // discarded.
     await new UsedGroups().collect(started.host);
     return { ...running, storeUrl: started.host.url.origin };
   } catch (error) {
