@@ -5,21 +5,24 @@ import { bytesFromLatin1, latin1FromBytes } from "../../kv/key-text.ts";
 
 /** The parameters of a stream of commands whose client has limited rights. */
 export interface LimitedStream {
-  /** As a client without limits sends it alone. */
+  /** The id of the session. A client without limits sends only this. */
   readonly session: string;
   readonly access: Access;
   /** After this time the client has to open another stream, so that it is authorized again. In milliseconds since 1970. */
   readonly endsAtMs: number;
 }
 
-/** The ranges are missing if they follow from the prefixes: a node keeps this text, and has little space for it. */
+/**
+ * The JSON of a `LimitedStream`. The ranges are left out if they follow from the prefixes, because a node keeps this
+ * text and has little space for it.
+ */
 interface Encoded extends Pick<LimitedStream, "session" | "endsAtMs">, Partial<Pick<Access, "reads" | "writes">> {
   readonly grant: Omit<Grant, "prefixes">;
   /** As Latin-1. */
   readonly prefixes: readonly string[];
 }
 
-/** No session of a client begins with it. */
+/** The first character of the encoded text. No session id begins with it, so a node can tell the two apart. */
 const mark = "\n";
 
 export function encodeLimitedStream({ session, access, endsAtMs }: LimitedStream): string {

@@ -1,4 +1,13 @@
-/** The rights of a caller: its role, its groups, and the keys that it may read and write. */
+/**
+ * The rights of a caller: its role, its groups, and the keys that it may read and write.
+ *
+ * Authorization converts a token, a JWT, an etcd user or the props of a binding to an `Access`. It travels in the
+ * `Target` of each call, and `guard.ts` checks commands and queries against it. A caller with `API_TOKEN` has no
+ * `Access` at all, so `undefined` means that everything is allowed.
+ *
+ * A request can wait for longer than its token is valid. So an `Access` can renew itself from the token's record, and
+ * long requests check it again.
+ */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { systemGroup } from "../../env.ts";
@@ -45,18 +54,21 @@ export interface Grant {
   readonly scope: string;
 }
 
-/** A target without one may do everything. */
+/** A grant with the ranges of keys that follow from it. A `Target` without an `Access` may do everything. */
 export interface Access extends Grant {
   /** The keys that it may read and those that it may write. Null for all. */
   readonly reads: Ranges | null;
   readonly writes: Ranges | null;
-  /** Missing: little. */
+  /** The memory that these rights take in the isolate. Missing if that is too little to count. */
   readonly memory?: RightsMemory;
-  /** Stored with its writes. */
+  /** The author and the quota that are added to each of the caller's commands. */
   readonly origin: Origin;
   /** The groups that the caller could use until they were deleted. */
   readonly deletedGroups?: readonly string[];
-  /** For names that an earlier group had: the first epoch that the caller may read. */
+  /**
+   * For group names that a deleted group had before: the first epoch that the caller may read. A node that has missed
+   * the deletion has an earlier epoch, and must not show this caller the old data.
+   */
   readonly epochs?: ReadonlyMap<string, number>;
   /**
    * Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes.
@@ -68,14 +80,20 @@ export interface Access extends Grant {
   readonly isPeerOf?: (name: string) => Promise<boolean>;
   /** The distinct lists of prefixes that the tokens of a name have. Missing: unknown. */
   readonly prefixesOfName?: (name: string) => Promise<readonly Grant["prefixes"][]>;
-  /** The prefixes that its token had before. They grant nothing, but its receipts may be below them. */
+  /**
+   * The prefixes that its token had before. They grant nothing. But the stored results of its earlier transactions, the
+   * receipts, may be below them, and a repeated transaction has to find those.
+   */
   readonly formerPrefixes?: readonly Uint8Array[];
 }
 
 /** The name of all bindings whose props have no `author`. */
 export const bindingName = "binding";
 
-/** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */
+/**
+ * How old the cached record of a token may be when a connection opens. It is short, so that a client which was
+ * disconnected after a change of its token can't come back with its former rights.
+ */
 export const openingAgeMs = 1000;
 
 /** The header by which a node can later find the connections of a token. */
@@ -100,7 +118,7 @@ export function authorized<Value>(
   return access === undefined ? work(access) : presentAccess(access, group).then(work);
 }
 
-/** A request is not checked again for so long. */
+/** `laterCheck` does nothing until a request has run for this long. */
 const checkedForMs = 1000;
 
 /** Returns a check for a request that may wait. It throws an `ApiError` if the caller may no longer do all that it may now. */
@@ -121,7 +139,10 @@ async function requireSameRights(access: Access, group: string): Promise<void> {
   throw new ApiError("unavailable", "The rights of this token were narrowed during the request. Retry it.");
 }
 
-/** No pattern includes the system group: a caller that could write there could give itself any right. */
+/**
+ * Whether the grant names this group. No pattern includes the system group, because a caller that could write there
+ * could give itself any right.
+ */
 export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): boolean {
   if (group === systemGroup) return false;
   return groups.some((name) => (name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : group === name));
@@ -178,14 +199,18 @@ export const noAccess = accessTo({ ...noRights, name: "", expiresAtMs: null, sco
 /** The beginnings of the keys that count towards a caller's quotas. Empty for all keys. */
 export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {
   const receipts = prefixes.length < 2 ? [] : prefixes.flatMap((prefix) => companionPrefix(prefix, authorRoot) ?? []);
-  // A command takes no more. Beyond them, a receipt counts only by its marker.
+  // A command can name only `maxQuotaPrefixes` prefixes. If those of the receipts don't all fit, a receipt below the
+  // others counts only by its empty marker (see `receipt-keys.ts`).
   return [
     ...prefixes.flatMap(withCoordination),
     ...receipts.slice(0, Math.max(0, maxQuotaPrefixes - 4 * prefixes.length)),
   ];
 }
 
-/** Adds the keys of all names with this prefix, as in `storedName`. That includes each private key whose `access` is `name`. */
+/**
+ * Returns a prefix together with the prefixes of the locks, elections and private keys whose names begin with it, as in
+ * `storedName`. That includes each private key whose `access` is `name`.
+ */
 function withCoordination(prefix: Uint8Array): readonly Uint8Array[] {
   const name = escapedName(latin1FromBytes(prefix));
   return [prefix, ...["locks/", "elections/", privateRoot].map((root) => bytesFromLatin1(root + name))];
@@ -207,7 +232,10 @@ const countedPaths: ReadonlySet<string> = new Set([
   internalPath.stream,
 ]);
 
-/** A request may take several calls. Only one of them carries the rate, so that the request counts once. */
+/**
+ * Passes a token's limit of requests a second to the node that enforces it. A request may take several calls. Only one
+ * of them carries the rate, so that the request counts once.
+ */
 export class RequestRate {
   private readonly rate: string;
   private isCounted = false;
@@ -229,7 +257,10 @@ export class RequestRate {
   }
 }
 
-/** What the caller's quota adds to each command that is under way: alone, in its call, and as an entry. */
+/**
+ * The memory that the prefixes of a caller's quota add to each command that is under way. They exist three times: in
+ * the command, in its call, and in the entry of the log.
+ */
 export function quotaBytesOf({ quota }: Origin): number {
   return 3 * (quota?.prefixes.reduce((sum, { length }) => sum + length + 4, 0) ?? 0);
 }

@@ -1,4 +1,13 @@
-/** Checks encoded commands, queries and watches against the rights of their caller. */
+/**
+ * Checks encoded commands, queries and watches against the rights of their caller.
+ *
+ * The nodes trust the Worker, so `ClusterClient` calls these functions for every caller with limited rights. They
+ * decode the very bytes that will be sent, which gives all APIs the same checks.
+ *
+ * Most checks compare keys with the caller's ranges. Leases are harder: to revoke one deletes all its keys, and some of
+ * those may be outside of the ranges. So the check first reads the lease's keys and owner from the group. A line is one
+ * command of a batch or stream whose order must survive a retry.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
@@ -38,8 +47,12 @@ type UsedLeases = Map<LeaseId, Uint8Array[]>;
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 
-/** Of the memory that each line has taken, shared reads may keep so much. That suffices if each lease has a few lines. */
+/**
+ * Commands that arrive together share the results of their reads of leases (`checkEach`). Each command has reserved
+ * memory, and this much of it may go to such results. That suffices if each lease is used by a few commands.
+ */
 const sharedBytesPerLine = 512;
+/** The memory of one shared result, without its query. */
 const sharedReadBytes = 256;
 
 const useKey: ErrorMessage = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
@@ -61,7 +74,8 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   const hasReceipts = access.prefixes.length > 1 && command.body.kind === "txn";
   permitBody(hasReceipts ? await withAuthorKeys(access, command.body) : access, command, leases);
   if (command.body.kind === "trimSessions") await permitClosing(access, command.body.ids);
-  // A key that joins a lease later depends on every caller that may use the lease: its writer has agreed to that.
+  // A key can join a lease after this check, and would then end with the lease too. That is acceptable: by attaching
+  // the key, its writer has agreed to depend on every caller that may use the lease.
   if (access.writes !== null) {
     const { writes } = access;
     const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;
@@ -74,8 +88,9 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   }
   const { idempotency } = command;
   if (idempotency === null || access.scope === "") return bytes;
-  // Otherwise another caller could guess the id, and displace the results of the session. Clients open another one after
-  // this error, also if their token has a new name.
+  // A caller may use only its own sessions. Otherwise it could guess the id of another caller's session, and displace
+  // the results there. The error is `session_expired`, after which clients open a new session. That also helps a client
+  // whose token has a new name.
   const { key, session } = idempotency;
   // Releases before 0.3.0 have cut a long name. Such a session stays usable, but only an admin can list it.
   const isOwn =
@@ -91,7 +106,8 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
 /**
  * Returns each command as `permitCommand` does, or its error.
  *
- * @param areLines whether a command that could not be checked stops the later ones, because a repetition may propose it
+ * @param areLines whether the commands must keep their order in a retry. If the check of one fails for another reason
+ * than `forbidden`, the later ones then get its error too, because the retry may propose it
  */
 export async function permitCommands(
   access: Access,
@@ -196,7 +212,10 @@ export function permitLimit(access: Access, window: LimitWindow): void {
   permitWrite(access, keysOfWindow(window));
 }
 
-/** A wait responds with a stream before it reads its queue. This check comes first, so that the refusal has its status. */
+/**
+ * Throws `forbidden` if the caller may not read this queue. A request that waits for a lock begins its response before
+ * it reads the queue. So it needs this check first, while the response can still get the status of a refusal.
+ */
 export function permitWaiting(access: Access | undefined, queue: KeySpan): void {
   if (access !== undefined) permitRead(access, queue);
 }
@@ -324,7 +343,10 @@ async function permitLease(access: Access, ranges: Ranges, lease: LeaseId, looku
   if (await hasKeys(lookup, lease, keysOutside(ranges))) throw forbidden(access, beyond.lease);
 }
 
-/** The owner renews a lease that has keys of its own in any case. Otherwise a key that someone else attaches would end those. */
+/**
+ * Like `permitLease`, with one exception: the owner may renew a lease that has keys in its own ranges, even if it also
+ * has others. Otherwise another caller could attach a key, and so prevent the renewals and end the owner's keys.
+ */
 async function permitRenewal(access: Access, ranges: Ranges, lease: LeaseId, lookup: LeaseLookup): Promise<void> {
   if (!(await hasKeys(lookup, lease, keysOutside(ranges)))) return;
   const [owner, hasOwn] = await Promise.all([ownerOf(lookup, lease), hasKeys(lookup, lease, ranges)]);
@@ -332,8 +354,9 @@ async function permitRenewal(access: Access, ranges: Ranges, lease: LeaseId, loo
 }
 
 /**
- * A lease of another author is usable only as far as its keys are the caller's own. With a further key, or while it has none,
- * the caller could take it from its owner. Tokens with the same prefixes share all keys, and so their leases.
+ * Checks the use of a lease that another author has granted. The caller may use it only for keys in its own ranges that
+ * the lease already has. If it could attach a further key, or use a lease that has none, it could take the lease from
+ * its owner. The exception is a token with the same prefixes as the owner: both share all keys, and so their leases.
  */
 async function permitOwner(
   access: Access,
@@ -361,7 +384,6 @@ async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, look
   if (!isOfCaller) throw forbidden(access, beyond.lease);
 }
 
-/** All keys that the pages of a list can have. */
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
   if (scope === "") return name;

@@ -1,4 +1,9 @@
-/** `RAFT_MAINTENANCE`, which keeps applications out while an operator restores or moves a deployment. */
+/**
+ * `RAFT_MAINTENANCE`, which keeps applications out while an operator restores or moves a deployment.
+ *
+ * With `true`, the store is closed: it serves only `API_TOKEN`. With `"all"`, replicated objects are closed too. The
+ * entry points of the API, the bindings and the objects call the `refuse…` functions.
+ */
 
 import type { Env } from "../../env.ts";
 import { ApiError } from "../base/errors.ts";
@@ -68,8 +73,9 @@ export function isMaintenanceRefusal(error: unknown, depth = 0): boolean {
 }
 
 /**
- * How long held work waits for its next attempt. From a quarter of an hour on, the pause grows by two minutes for each hour of
- * delay, so a deployment that stays closed wakes ever more rarely.
+ * How long an alarm, schedule or effect that maintenance has paused waits for its next attempt. From a quarter of an
+ * hour on, the wait grows by two minutes for each hour of delay, so a deployment that stays closed wakes ever more
+ * rarely.
  */
 export function reopeningPauseMs(lateMs: number): number {
   return Math.max(30_000, lateMs / 30);

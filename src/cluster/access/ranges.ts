@@ -4,10 +4,13 @@ import type { KeyBounds } from "../../kv/model.ts";
 import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/key-text.ts";
 import type { Shared } from "../../support/slots.ts";
 
-/** They may overlap, and have any order. */
+/** Ranges of keys, which may overlap and have any order. */
 export type Ranges = readonly KeyRange[];
 
-/** The requests of a caller share the result. */
+/**
+ * Caches a function's result for each list of ranges. The requests of a caller have the same list, so they share the
+ * result.
+ */
 function oncePerRanges<Result>(derive: (ranges: Ranges) => Result): (ranges: Ranges) => Result {
   const results = new WeakMap<Ranges, Result>();
   return (ranges) => {
@@ -27,7 +30,7 @@ const unite = oncePerRanges((ranges): Ranges => {
   return united;
 });
 
-/** A wanted range may need several. */
+/** Whether the given ranges include all keys of a range. It may take several adjacent ones to cover it. */
 export function coversRange(given: Ranges, { from, to }: KeyRange): boolean {
   const ranges = unite(given);
   let [low, high] = [0, ranges.length];
@@ -56,9 +59,9 @@ export interface RightsMemory extends Shared {
   readonly callBytes: number;
 }
 
-/** The objects of a range and of the gap after it, also as bytes. */
+/** The memory of one range and of the gap after it, as objects and as bytes, without their keys. */
 const rangeBytes = 768;
-/** The usual size of a request covers this much. */
+/** Ranges add nothing to the memory of a call up to this size, because the usual estimate for a request includes it. */
 const freeCallBytes = 1024;
 
 /** @param otherBytes the rest of the rights */

@@ -1,8 +1,12 @@
 /**
  * The keys and content types of the receipts of transactions.
  *
- * A client asks for a receipt at a shared key, below a name that one of its prefixes covers. A caller with several prefixes may
- * have read more than that prefix, so its receipt goes to an author's key, which ends with a digest of all of them. The shared
+ * When the client runs a `transaction` with an idempotency key, it stores the result in a private key, the receipt. A
+ * repeated call finds the receipt, and does not run again. Usually the receipt is at the shared key, below a name that
+ * one of the caller's prefixes covers, so any token with that prefix can read it.
+ *
+ * Suppose that a token has the prefixes `a/` and `b/`. Its result may contain values of `b/`, which a token with only
+ * `a/` must not see. So its receipt goes to an author's key, which ends with a digest of all its prefixes. The shared
  * key then gets an empty marker. 0.5.0 has used the shared key for every caller.
  */
 

@@ -1,9 +1,13 @@
 /**
  * Decides what the stored receipts of an idempotency key mean for a caller.
  *
- * The prefixes alone don't always tell. A token that has replaced a narrower one looks like a tenant whose prefixes include
- * another's: the first must not run the transaction again, and the second must run its own. Such a receipt is a candidate, and the
- * client decides by the keys that its transaction would write.
+ * A receipt is the stored result of a client's transaction (see `receipt-keys.ts`). Before the client runs a
+ * transaction, the route for receipts reads those with the same idempotency key, and `ReceiptMatcher` judges each one.
+ * It is either the caller's own first attempt, or unrelated, because another tenant has chosen the same key.
+ *
+ * The prefixes alone don't always tell. A token that has replaced a narrower one looks like a tenant whose prefixes
+ * include another's: the first must not run the transaction again, and the second must run its own. Such a receipt is a
+ * candidate, and the client decides by the keys that its transaction would write.
  */
 
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
@@ -24,11 +28,17 @@ import {
   splitAt,
 } from "./receipt-keys.ts";
 
-/** Each location takes two operations of one transaction. Only a binding or a JWT can have more prefixes. */
+/**
+ * The most locations in which receipts are searched. One transaction reads them all, with two operations for each. Only
+ * a binding or a JWT can have more prefixes than this.
+ */
 const maxLocations = 48;
-/** An author's receipt of 0.6.0 has only a digest, so the subsets of this many prefixes are tried. */
+/**
+ * A receipt that 0.6.0 has stored at an author's key shows its prefixes only as a digest. To find them, all subsets of
+ * the caller's first prefixes are tried, up to this many prefixes.
+ */
 const maxCombinedPrefixes = 8;
-/** The lookup of a name reads all tokens, so a request makes no more than these. */
+/** The most authors whose tokens one request looks up, because each lookup by name reads all tokens. */
 const maxNames = 8;
 
 export interface StoredReceipt {
@@ -47,8 +57,12 @@ export interface Candidate {
 
 type Verdict = "first" | "unrelated" | Omit<Candidate, "item">;
 
-/** Any transaction with the idempotency key counts as a repetition, and gets an error. */
+/** The verdict by which any transaction with the idempotency key counts as a repetition, and gets an error. */
 const refused = { prefixes: [""], isOffered: false };
+/**
+ * The verdict for a receipt whose author is unclear. A transaction counts as its repetition only if it writes a key
+ * that the receipt's commit has written.
+ */
 const unproven = { prefixes: [], isOffered: false };
 
 /** The view of one caller on the receipts of one idempotency key. */
@@ -56,7 +70,7 @@ export class ReceiptMatcher {
   private readonly access: Access | undefined;
   private readonly asked: ReceiptLocation;
   private readonly prefixes: Prefixes;
-  /** Its prefixes, and the former ones that they include. */
+  /** The caller's prefixes, and those of its former prefixes that lie within them. */
   private readonly granted: Prefixes;
   private readonly subsets = new Map<ReceiptLocation, ReadonlyMap<KeyText | null, Prefixes>>();
   private readonly names = new Set<string>();
@@ -168,7 +182,10 @@ export class ReceiptMatcher {
     return tokens.map((prefixes) => (prefixes.length === 0 ? [""] : prefixes.map(latin1FromBytes)));
   }
 
-  /** Bindings have no scope, so their signatures are all the same. */
+  /**
+   * Whether the caller's own token has stored the receipt, by the signature in its content type (`signedType`). Always
+   * false for a binding: bindings have no scope, so their signatures are all the same.
+   */
   private async hasSigned({ contentType }: Item): Promise<boolean> {
     const { access } = this;
     return access !== undefined && access.scope !== "" && contentType.startsWith(await signedType(access));

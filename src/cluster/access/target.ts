@@ -1,4 +1,11 @@
-/** The target of a request: a group, its configured nodes and a timeout. */
+/**
+ * The target of a request: a group, its configured nodes and a timeout.
+ *
+ * Every method of `ClusterClient` takes a `Target` as its first argument. Beside the group, it carries what belongs to
+ * one request, such as the caller's rights and the writes that it has sent. Routes and bindings build one with the
+ * functions here, which also validate the group's name and the Worker's settings. The system group is the group in
+ * which the deployment stores its own data, such as tokens and the directory of groups.
+ */
 
 import {
   type AccessSettings,
@@ -35,7 +42,8 @@ export interface Target {
   /** The longest attempt of a call that may be repeated. Missing: a minute. */
   readonly maxPatienceMs?: number;
   /**
-   * Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more.
+   * Whether the caller is itself a node, with a client of its own. A node may have only two of its six open calls left
+   * for this, so it searches less for leaders and bundles more calls.
    * @hidden
    */
   readonly hasFewCalls?: boolean;
@@ -62,7 +70,10 @@ export interface Target {
   readonly mustExist?: boolean;
   /** Why the directory has just failed. A backup then does not wait for it again. @hidden */
   readonly directoryError?: ApiError | undefined;
-  /** Whether the monitor may have a report on the group, which a failed request outdates. @hidden */
+  /**
+   * Whether the deployment's monitor may keep a report on the group's health. A failed request then marks that report
+   * as outdated. @hidden
+   */
   readonly isMonitored?: boolean;
   /** The state machine for which the library encodes its commands and queries. Missing: the user encodes them. @hidden */
   readonly machine?: LibraryMachine | undefined;
@@ -114,7 +125,7 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 /** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
 export function accessSettingsOf(env: Env): AccessSettings {
   return readOnce(knownSettings, env, () => {
-    // Only nodes use these, but routes that need no leader should name a mistake too.
+    // Only nodes use these settings, but routes that need no leader should report an invalid one too.
     for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
     // A Worker whose nodes are in another one needs no table for its profile. Nodes report an unknown one themselves.
     if (Object.keys(env.RAFT_TIMINGS ?? {}).length > 0) readTiming(env);

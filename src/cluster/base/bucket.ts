@@ -1,10 +1,19 @@
-/** Calls R2, and retries its temporary errors. */
+/**
+ * Calls R2, and retries its temporary errors.
+ *
+ * Backups and restores use these functions for the bucket of the backups. An operator can put a bucket lock on it,
+ * which is a rule of R2 that refuses to overwrite or delete keys for some time. So they also tell that refusal from a
+ * failure.
+ */
 
 import { logAccess } from "./log.ts";
 import { ApiError } from "./errors.ts";
 import { Backoff, pause } from "../../support/time.ts";
 
-/** An incident can fail four in ten large writes while small calls pass, and a backup needs all of its parts. */
+/**
+ * How often a call is tried. Large writes get more attempts, because during an incident of R2 four in ten of them can
+ * fail while small calls pass, and a backup needs all of its parts.
+ */
 export const bucketAttempts = { small: 4, large: 10 } as const;
 /** R2 lists or deletes at most so many keys in one call. */
 const maxCallKeys = 1000;

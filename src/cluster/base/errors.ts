@@ -1,4 +1,4 @@
-/** Errors of the public API: codes, HTTP statuses and the sentences that clients read. */
+/** Errors of the public API: codes, HTTP statuses and the messages that clients read. */
 
 import { maxReadOperations } from "../../kv/codec.ts";
 import type { MembershipRefusalCode } from "../../protocol/membership.ts";
@@ -274,7 +274,7 @@ function refusalMessage(refusal: StoreRefusal, revision?: number): ErrorMessage 
     return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. ${advice} first.`;
   }
   if (refusal.reason !== "compacted") return messages[refusal.reason];
-  // Released clients compare this sentence.
+  // Released clients compare this message.
   return `What was before revision ${refusal.compactRevision} is forgotten: history was compacted.`;
 }
 

@@ -1,4 +1,13 @@
-/** Idempotency keys of commands, and the commands that depend on what the store remembers under one: probes and lines. */
+/**
+ * Idempotency keys of commands, and the commands that depend on what the store remembers under one: probes and lines.
+ *
+ * The store remembers the result of a command under its idempotency key, together with a fingerprint of the request. A
+ * command with the same key and fingerprint gets that result, and is not executed.
+ *
+ * A probe uses this to ask for an earlier result: it has the key and the fingerprint of a request, but a body that does
+ * nothing. A line is a command of a batch or a stream, which a client may repeat as a whole. The store remembers a line
+ * even if it had no effect, because a second run would come after the later lines.
+ */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
@@ -15,7 +24,10 @@ export type LineMarks = Pick<Command, "isLine" | "laterKeys">;
 
 export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
 
-/** Its result differs from all that a request can leave under a key: that has a write, or at most one operation. */
+/**
+ * The body of a probe: two empty transactions. Its result can't be confused with a remembered one, because that has a
+ * write or at most one operation.
+ */
 const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
 
 /**
@@ -72,7 +84,10 @@ export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
   return encodeCommand(command);
 }
 
-/** The keys of later lines must not make the first one too long for the log. */
+/**
+ * The first line of a sequence also lists the idempotency keys of the later ones. It goes without them if they would
+ * make it longer than this, which is too long for the log.
+ */
 export const maxFirstLineBytes = 1_700_000;
 
 /** Returns the line at an index as the first one of its sequence, for when those before it are not proposed. */

@@ -1,4 +1,9 @@
-/** Calls the monitor, on which no request of a client depends. */
+/**
+ * Calls the monitor, on which no request of a client depends.
+ *
+ * The monitor is one unreplicated object of the deployment (see `monitorObject`). It keeps the last health report and
+ * the time of the last backup of each group, and counts failed requests.
+ */
 
 import { type Env, inJurisdiction, readMembers } from "../../env.ts";
 import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";

@@ -1,4 +1,10 @@
-/** Sends the commands of a batch in rounds, until each has a result. */
+/**
+ * Sends the commands of a batch in rounds, until each has a result.
+ *
+ * Each command of a batch has its own entry in the log, and so its own outcome. If the leader changes in the middle,
+ * some have results and others must be sent again. A round is one call with the commands that still have no result.
+ * `writes.ts` uses `sendBatch`, and the fallbacks for earlier releases use `sendInRounds` with rules of their own.
+ */
 
 import { encodeParts } from "../../bytes/parts.ts";
 import { unlessMalformed } from "../../bytes/records.ts";

@@ -1,4 +1,13 @@
-/** Client of Raft groups for the Worker, which authorizes each request before it takes its way to the nodes. */
+/**
+ * Client of Raft groups for the Worker, which authorizes each request before it takes its way to the nodes.
+ *
+ * This is the entry to `src/cluster`: the HTTP API, etcd's API, the bindings and users' own state machines all call
+ * groups through `ClusterClient`. Commands and queries are bytes here. `StoreClient` adds the types of the key-value
+ * store, and `src/cluster/routing` chooses the nodes and retries.
+ *
+ * A limited client is a caller whose `Target` has an `access`, such as a token. The platform lets a request have six
+ * calls open at a time and queues further ones, which is why some methods avoid calls that they don't need.
+ */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
@@ -101,7 +110,8 @@ export class ClusterClient {
     if (this.hasSearchedEarly || this.nodes.lastPosition(defaultGroup) !== undefined) return;
     this.hasSearchedEarly = true;
     const target = groupTarget(env, defaultGroup, firstDiscoveryMs, keepAlive);
-    // The read of the token needs as many of the request's six calls.
+    // The read of the token calls as many nodes of the system group. With more than three members, both searches
+    // together would exceed the request's six calls.
     if (target.members.length > 3) return;
     keepAlive?.(this.nodes.callEach(target.members, { ...statusCall(target, firstDiscoveryMs), ifExists: true }));
   }
@@ -169,7 +179,9 @@ export class ClusterClient {
       requireRole(access, "admin", "administer groups");
       checkFields(path, body);
       const left = countdown({ ...target, checkAgain: access && laterCheck(access, target.group) });
-      // It can't be repeated, so it must not go to a leader that was lost unnoticed. Its own attempt reports what fails.
+      // A change can't be repeated, so it must not go to a leader that was lost unnoticed. If this isolate has not
+      // heard the leader lately, it first confirms it. An error of that step is ignored, because the change itself then
+      // reports what fails.
       const isUnheard = this.nodes.view(target).isUnheard(this.nodes.knownLeader(target)?.id ?? "");
       const half = { ...target, timeoutMs: Math.ceil(target.timeoutMs / 2) };
       if (isUnheard) await confirmLeader(this.nodes, half).catch(() => undefined);
@@ -347,7 +359,10 @@ export class ClusterClient {
     return authorized(target, (access) => this.groups.require(target, this).then(() => work(access)));
   }
 
-  /** For a connection, which outlives the check. */
+  /**
+   * Like `authorized`, but first reads the caller's record again unless it is very recent. A connection needs that,
+   * because it stays open long after the check.
+   */
   private authorizedAfresh<Value>(
     target: Target,
     work: (access: Access | undefined) => Promise<Value>,

@@ -1,8 +1,12 @@
 /**
  * Chooses the source of a read with a maximum age: the isolate's cache, a majority, or the nearest node.
  *
- * A node knows the age of its state only from the leader, and asking wakes an idle group. That costs as much as 25 quorum reads,
- * so it pays only if many reads share the proof. A majority's answer is current, and can be cached for the whole age. A node
+ * `ClusterClient.queryRecent` calls it for a read with `maxStalenessMs`. The obvious source is the nearest node. But a
+ * node knows the age of its state only from the leader, and asking wakes an idle group. That costs as much as 25 quorum
+ * reads, which ask a majority directly and wake no group. So a node is the better source only if misses of the cache
+ * are frequent, and many reads share one contact with the leader.
+ *
+ * A majority's answer is current, and can be cached for the whole age. A node's answer may already be old, so the node
  * gets half of the age, and the cache the other half.
  */
 
@@ -32,7 +36,10 @@ export interface RecentQuery {
   readonly isShort: boolean;
 }
 
-/** So many misses within the time in which a group goes idle are worth keeping it awake. */
+/**
+ * Misses are frequent, and worth keeping the group awake, if there are this many within the time after which a group
+ * goes idle.
+ */
 const frequent = { misses: 8, withinMs: 3000 };
 /** A hit after this share of the maximum age renews its entry in the background. */
 const renewalShare = 0.75;
@@ -108,7 +115,11 @@ export class RecentReads {
     return isRecent && !isReplaced && reachesBookmark(cached.answer, read) ? cached : undefined;
   }
 
-  /** An isolate makes one quorum read of a group at a time, so rare reads take turns. Reads of the same keys share one turn. */
+  /**
+   * Serves a read that the cache does not have. An isolate makes one quorum read of a group at a time, so while misses
+   * are rare, a read waits briefly for the running one. If that has read the same keys, its result is then in the
+   * cache.
+   */
   private async miss(target: Target, name: string, read: RecentQuery): Promise<NodeAnswer> {
     const misses = this.missesOf(target);
     const left = countdown(target);

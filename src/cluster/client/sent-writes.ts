@@ -1,4 +1,10 @@
-/** Records whether a write of a request may have taken effect, so that each of its errors says so. */
+/**
+ * Records whether a write of a request may have taken effect, so that each of its errors says so.
+ *
+ * Suppose that a request writes a key and then reads, and the read times out. The error of the read alone would say
+ * that nothing has happened, and the client would retry the whole request. So routing records each write here, and the
+ * API passes every error through `qualify`, which marks it as ambiguous.
+ */
 
 import { unlessMalformed } from "../../bytes/records.ts";
 import { hasWritten } from "../../kv/operations.ts";
@@ -43,7 +49,11 @@ export class SentWrites {
     if (!this.generations.has(group)) this.generations.set(group, generation);
   }
 
-  /** Keeps a repetition from a group that was created after its first attempt. An epoch is the second of that creation. */
+  /**
+   * Keeps a repeated write from reaching a group that was deleted and created again after the first attempt. The epoch
+   * of such a group is the second of its creation. So if no node has responded yet, the second in which the request
+   * began serves as its generation.
+   */
   tie(group: string, elapsedMs: number): void {
     if (this.generations.has(group)) return;
     this.generations.set(group, Math.max(0, Math.floor((Date.now() - elapsedMs) / 1000)));

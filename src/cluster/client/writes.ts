@@ -1,4 +1,9 @@
-/** Takes the permitted commands of a write to the leader, with their origin. */
+/**
+ * Takes the permitted commands of a write to the leader, with their origin.
+ *
+ * `ClusterClient` calls it after the check of the caller's rights. The origin is the caller's name and quota, which
+ * each command carries into the log.
+ */
 
 import { withOrigin } from "../../kv/command-codec.ts";
 import type { Origin } from "../../kv/model.ts";

@@ -1,4 +1,11 @@
-/** Adds to a `Place` what `/locks`, `/elections` and etcd need: their keys, a lease of the request's own, and a new value. */
+/**
+ * Adds to a `Place` what `/locks`, `/elections` and etcd need: their keys, a lease of the request's own, and a new
+ * value.
+ *
+ * A lock or an election is a queue of keys, the waiters, and the oldest one holds the lock or leads. `Place` enters
+ * such a queue and waits. `acquire` chooses the waiter's key, and either attaches it to the client's lease, or creates
+ * a lease that it renews during the wait. If the waiter exists from an earlier request, it gets the value of this one.
+ */
 
 import { newWaiterId } from "../../kv/waiter-id.ts";
 import type { LeaseId } from "../../kv/model.ts";

@@ -1,4 +1,11 @@
-/** Waits for the turn of a waiter, by watching the deletions ahead of it. */
+/**
+ * Waits until a waiter is admitted, by watching the deletions ahead of it.
+ *
+ * A waiter is a key in the queue of a lock, an election or permits, and `Place` calls these functions once it has
+ * entered. They read the waiter's rank, which is the number of older keys and the two nearest ones, and then watch for
+ * deletions. Far back in the queue of a lock, a waiter watches one key at any node. Near the front it watches at the
+ * leader, which knows first that the lock is free.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan } from "../../kv/model.ts";
@@ -16,7 +23,10 @@ const pauseMs = 100;
 
 const deletions = { noPut: true, isCounted: true } as const;
 
-/** The leader has just responded. If it takes longer to open a watch, another node does. */
+/**
+ * How long the leader may take to open a watch. It has just responded to a read, so after this time the waiter watches
+ * at another node.
+ */
 const leaderOpeningMs = 1000;
 
 /**
@@ -41,8 +51,9 @@ export async function untilFirst(
     const outcome = isNear ? await unlessAborted(watchAtLeader(queue, waiter, rank, signal), signal) : undefined;
     if (outcome === "gone") return undefined;
     if (outcome === undefined) {
-      // Each waiter watches one key, so a deletion in a long queue wakes few clients.
-      // A waiter wakes one turn early, to add the margin and to move its watch to the leader.
+      // Each waiter watches one key, so a deletion in a long queue wakes few clients. Far back, that is the key two
+      // places ahead. The waiter then wakes one handover early, in time to add the margin to its lease (see `OwnLease`)
+      // and to move its watch to the leader.
       const watched = oneKey((isNear ? previous : second).key);
       if (!(await awaitDeletions(queue, watched, rank, signal)) || own === undefined || rank.ahead > 1) continue;
     } else if (own === undefined || (await unlessAborted(own.isFresh(), signal))) return { ...outcome, isFresh: true };

@@ -1,4 +1,10 @@
-/** Reports the first waiter of a queue, and each change of it or its value. */
+/**
+ * Reports the first waiter of a queue, and each change of it or its value.
+ *
+ * This serves the observers of an election, in the HTTP API, the bindings and etcd's API. The candidates are keys in a
+ * queue, and the oldest one leads. The observer reads that key and watches it. When it is deleted, the observer reads
+ * the queue again.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { Item } from "../../kv/model.ts";
@@ -20,9 +26,15 @@ export interface Observed extends QueueMoment {
 
 /** The pause after a watch has ended. */
 const pauseMs = 100;
-/** A value up to this length counts with the watch of its observer. */
+/**
+ * A value up to this length needs no share of the isolate's memory, because the estimate for the observer's watch
+ * includes it.
+ */
 const freeBytes = 1024;
-/** So do the events of a message of this size, which the observers of one election share. */
+/**
+ * The events of a message up to this size need no share either, because the observers of one election use the same
+ * copy.
+ */
 const freeMessageBytes = 32 * 1024;
 
 /**

@@ -1,6 +1,11 @@
 /**
  * Renews the lease that a request has created for its waiter.
  *
+ * A client can wait for a lock without a lease, and name only a TTL. The Worker then renews the lease of its key, the
+ * waiter, until the lock is free. The new holder must get the whole TTL, but a renewal at that moment would delay each
+ * handover by a write. So near the front of the queue, each renewal adds a margin to the TTL. If the lock becomes free
+ * while the margin lasts, the request can respond at once.
+ *
  * A Worker whose clock lags can overstate the TTL by that lag, but it decides neither the order nor the fencing tokens.
  */
 
@@ -15,10 +20,14 @@ import type { Waiter } from "./waiter.ts";
 /** How often a lease is renewed within its TTL. */
 const renewals = 3;
 const renewalBytes = 6 * 1024;
-/** The waiters of a group that hangs leave room for those of others, and for the streams of etcd's API. */
+/**
+ * While a group hangs, the renewals of a waiter pile up. It starts a second or a further one only while the isolate's
+ * memory for renewals is used less than this. That leaves room for the waiters of other groups, and for the streams of
+ * etcd's API.
+ */
 const maxLoads = { second: 0.75, further: 0.25 } as const;
 
-/** Near the front of the queue the lease gets a margin. While that lasts, a new holder has its whole TTL without a write. */
+/** Renews the lease of one waiter from its construction until `stop`. */
 export class OwnLease {
   private readonly queue: WaitQueue;
   private readonly waiter: Waiter;
@@ -78,7 +87,11 @@ export class OwnLease {
     return this.margin !== undefined && this.margin.remainingMs > 0;
   }
 
-  /** A renewal must not wait for a lost one. But the waiter counts only one, and in an outage all stay open until their timeout. */
+  /**
+   * Starts a renewal even if an earlier one is still open, because that one may be lost. But the memory of a waiter
+   * includes only one renewal, and in an outage all stay open until their timeout. So each further one needs a share,
+   * and is skipped if there is none.
+   */
   private async ifMemoryAllows(renew: () => Promise<void>): Promise<void> {
     const [budget, { access, timeoutMs }] = [isolate.memory(), this.queue.store.target];
     const share = budget.share("renewals");

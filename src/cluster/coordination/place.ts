@@ -1,7 +1,13 @@
 /**
- * The way into a queue, for every API: a request enters, waits for its turn, and cleans up if its client has departed.
+ * The way into a queue, for every API: a request enters, waits until it is admitted, and cleans up if its client has
+ * departed.
  *
- * The oldest `slots` places are admitted. No key can join ahead of an existing one, so an admitted place stays admitted.
+ * Locks, elections and permits are queues of keys, ordered by the revisions of their creation. Each key is a waiter,
+ * also that of a holder, and that revision is its token. A `Place` is one request's spot in such a queue. Its queue
+ * position is its waiter with the number of waiters ahead.
+ *
+ * The oldest `slots` places are admitted: one for a lock or an election, and several for permits. No key can join ahead
+ * of an existing one, so an admitted place stays admitted.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -26,13 +32,17 @@ export interface WaiterRequest {
   readonly queue: WaitQueue;
   readonly key: Uint8Array;
   readonly lease: WaiterLease;
-  /** Infinite if all callers compete for the same key. */
+  /**
+   * How many places are admitted at a time. Infinite if all callers compete for the same key, so that there is no order
+   * to wait for.
+   */
   readonly slots: number;
   /** Whether the place stays in the queue if it is not admitted. */
   readonly stays: boolean;
   /**
-   * Whether the client takes its place again after a broken connection, before it relies on it. Each entry then puts the key,
-   * and the place of a departed client is deleted unless its key has been put since.
+   * Whether the client sends its request again after a broken connection, before it relies on its place. Each request
+   * then puts the key again. So when a client disconnects, its place can be deleted a moment later, unless the key has
+   * been put since.
    */
   readonly reconnects: boolean;
   /** Aborted when the client disconnects. */
@@ -41,7 +51,7 @@ export interface WaiterRequest {
   readonly background?: (work: Promise<unknown>) => void;
 }
 
-/** Grants the lease in the same call of the leader. */
+/** A lease to grant in the same call to the leader that enters the queue. */
 interface Grant {
   readonly ttlMs: number;
   readonly idempotencyKey: IdempotencyKey;
@@ -56,7 +66,7 @@ interface EnterOptions {
 
 /** The state of the queue after a request to join it. */
 export interface Entered extends QueueMoment {
-  /** Undefined if none was added, or the key is foreign. */
+  /** Undefined if no waiter was added, or if the key exists with another lease. */
   readonly waiter: Waiter | undefined;
   /** How many waiters there are, including this one. */
   readonly count: number;
@@ -75,7 +85,9 @@ export interface OwnWait {
   readonly lease: OwnLease;
   /** Aborted if the lease can no longer be renewed. The wait then throws the reason. */
   readonly ended: AbortSignal;
-  /** The standing before the wait, which is also the outcome if the group is too busy for a last look. */
+  /**
+   * The queue position before the wait. It is also the outcome if the group is too busy for a last read of the queue.
+   */
   readonly entered: QueuePosition;
 }
 
@@ -93,7 +105,7 @@ export class Place {
     this.request = request;
   }
 
-  /** Enters and returns the standing, for a client that waits in a later request. */
+  /** Enters the queue and returns the queue position, for a client that waits in a later request. */
   async take(value: Uint8Array, grant?: Grant): Promise<QueuePosition> {
     const { queue, slots, stays } = this.request;
     const entered = await this.enter(value, { alone: slots === 1 && !stays, repetition: { harmless: true }, grant });
@@ -208,7 +220,9 @@ export class Place {
     return outcome && { ahead: 0, ...outcome, waiter };
   }
 
-  /** The place may have been admitted just before the wait ended. */
+  /**
+   * Finds the outcome of a wait that has timed out or was aborted. The place may have been admitted just before that.
+   */
   private async lastLook(waiter: Waiter, own: OwnWait | undefined): Promise<QueuePosition | undefined> {
     const { queue, slots, stays, reconnects, signal } = this.request;
     if (signal.aborted && reconnects) return undefined;

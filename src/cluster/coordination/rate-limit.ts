@@ -1,4 +1,11 @@
-/** Decides calls of rate limits: from the isolate's memory, or by one command. */
+/**
+ * Decides calls of rate limits: from the isolate's memory, or by one command.
+ *
+ * The route for limits creates a `LimitCall` for each request. The state of a limit is its window, a list of uses:
+ * costs that were admitted, each with the time for which it still counts. Usually the store decides a call when it
+ * applies a `limit` command. If the isolate has just seen the window full, it refuses the call itself (`FullWindows`).
+ * Groups whose format has no such command use `limit-steps.ts`.
+ */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
 import type { LimitCommand, LimitUse, TxnOperation } from "../../kv/model.ts";
@@ -32,7 +39,10 @@ export class LimitCall {
   private readonly command: LimitCommand;
   private readonly once: IdempotencyKey;
   private readonly deadline: Deadline;
-  /** Whether the store may have counted this call already. Only the log can then refuse it. */
+  /**
+   * Whether the store may have counted this call already, in an earlier attempt. The window may then be full because of
+   * this very call, so neither the memory nor a read can refuse it. Only a command with its idempotency key can.
+   */
   private mayBeCounted: boolean;
 
   /** @param mayBeRetry whether an earlier request may have had this idempotency key */

@@ -1,6 +1,10 @@
 /**
  * The queue behind a lock or an election: one key for each waiter, under a common prefix, in the order of creation.
  *
+ * This is etcd's recipe. A client that wants the lock puts a key with a lease, its waiter. The revision at which that
+ * key was created is its fencing token, and the waiter with the lowest token holds the lock. The rank of a waiter says
+ * how many are ahead of it. `WaitQueue` has the single reads and writes, and `Place` combines them to a wait.
+ *
  * Keys that a restore has written together share a fencing token, so none of them is first until its client has entered
  * again.
  */
@@ -103,7 +107,10 @@ export class WaitQueue {
     return this.store.txn(changeOf(waiter, value), repetition);
   }
 
-  /** Returns a waiter that is gone, and the result of an earlier `change` with the same idempotency key. Otherwise throws `reason`. */
+  /**
+   * For a repeated `change` whose waiter is gone by now. Reads the waiter from the history, and returns it with the
+   * result of the earlier attempt that had the same idempotency key. Throws `reason` if there was none.
+   */
   async recallChange(
     token: number,
     value: Uint8Array,

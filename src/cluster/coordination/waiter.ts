@@ -1,4 +1,9 @@
-/** The waiters of a queue, as reads of their keys show them. */
+/**
+ * The waiters of a queue, as reads of their keys show them.
+ *
+ * A lock or an election is a queue of keys under one prefix, and each key is a waiter. The holder is a waiter too, the
+ * oldest one. `WaitQueue` reads the keys, and returns these types.
+ */
 
 import type { Item, LeaseId } from "../../kv/model.ts";
 import type { Found } from "../base/answers.ts";
@@ -39,7 +44,7 @@ export interface Rank extends QueueMoment {
   readonly ahead: number;
 }
 
-/** The position of a caller. */
+/** The queue position of a caller. */
 export interface QueuePosition extends QueueMoment, Pick<Rank, "ahead"> {
   /** Undefined if the caller is refused. */
   readonly waiter: Waiter | undefined;

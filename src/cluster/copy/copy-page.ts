@@ -1,4 +1,11 @@
-/** Copies or moves one page of keys at one revision, or has no effect. */
+/**
+ * Copies or moves one page of keys at one revision, or has no effect.
+ *
+ * The store has no command for a copy. So the Worker reads a page of keys, plans what to do with each (`plan.ts`), and
+ * proposes one transaction. That compares each key with what was read. If another client has changed one meanwhile, the
+ * whole transaction is refused, and the Worker plans again with fewer keys. `nextPage` in `copy.ts` calls this for each
+ * page.
+ */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
@@ -26,7 +33,11 @@ import { refuseFillingWrite, refuseLossOfSource } from "./source-history.ts";
 const maxAttempts = 8;
 /** The refusals of a transaction whose plan is out of date. */
 const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
-/** The refusals of a plan that an earlier attempt may have caused, or escaped. */
+/**
+ * Errors of the planning that depend on the state of the store. An earlier attempt of the same request may have caused
+ * that state, for example by moving the key, or may have come before it. So the store is first asked for that attempt's
+ * result.
+ */
 const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key", "store_full"] as const;
 
 /** The Worker reads the keys and proposes ordinary puts and deletes, so rights, quotas and watches apply as to those. */
@@ -72,8 +83,9 @@ async function checkedPlan(store: TimedStore, copy: Copy, limit: number): Promis
 }
 
 /**
- * A transaction that is never executed. It needs the rights of the whole request, and gives the fingerprint, because the
- * real one differs between attempts.
+ * Describes the request as a transaction that is never executed. The caller's rights are checked against it, because it
+ * covers all keys of the request. It also gives the fingerprint for the idempotency key, because the real transaction
+ * differs between attempts.
  */
 function describe(copy: Copy): TxnOperation {
   const { from, to, moves, revision, existing, after } = copy;
@@ -121,8 +133,10 @@ export interface Tally {
 const stepsPerList = 100;
 
 /**
- * Each key has a nested transaction with its own compares. If one fails, the store refuses the whole command with
- * `future_revision`. A repeated request has only the remembered result, so that includes the key of the cursor.
+ * Builds the transaction of a page. Each key has a nested transaction with its own compares. If one fails, its other
+ * branch reads a revision that does not exist, so the store refuses the whole command with `future_revision`. A
+ * repeated request gets only the remembered result, so the transaction also reads the last key, which is the cursor of
+ * the next page.
  */
 function transactionOf(copy: Copy, { steps, revision, more }: Plan): TxnOperation {
   const operations = steps.map((step) => operationOf(copy, step));

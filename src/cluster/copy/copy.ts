@@ -1,4 +1,10 @@
-/** The pages of a copy or a move: first the keys, then the results of `once`, limits and receipts of their prefix. */
+/**
+ * The pages of a copy or a move: first the keys, then the results of `once`, limits and receipts of their prefix.
+ *
+ * The HTTP API and the bindings call `nextPage` until it returns no cursor. The client stores those results below
+ * `_raft/`, under names that begin like the application's keys. They are the companions of a prefix. If they stayed
+ * behind, work that has run under the old prefix could run again under the new one.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { companionPrefix, companionRoots, isCompanionPrefix } from "../../kv/companions.ts";
@@ -13,7 +19,10 @@ import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
 /** The counts leave out companions. */
 type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: string };
 
-/** The keys have their new names by then, and a repetition would not help. So these are only warnings. */
+/**
+ * Errors in the copy of the companions that become warnings. The keys have their new names by then, and a repetition
+ * would not help.
+ */
 const refusals = [
   "forbidden",
   "quota_exceeded",

@@ -1,4 +1,11 @@
-/** Reads a page of keys, and decides what a copy or a move does with each. */
+/**
+ * Reads a page of keys, and decides what a copy or a move does with each.
+ *
+ * `copyPage` converts the resulting `Plan` to one transaction. A source is a key that is copied, and a holder is an
+ * existing key that already has its new name. Each source gets a step: it is put under the new name, skipped, or found
+ * to have expired. The sources can be read at a past revision, so the plan also has to find out which lease or
+ * remaining TTL each copy gets.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { concatenate } from "../../bytes/records.ts";
@@ -50,9 +57,12 @@ export type TimedStore = () => StoreClient;
 /** `expiresAtMs` is the end of the source's own lease, from which `ttlMs` follows. */
 type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly expiresAtMs?: number };
 
-/** With their deletions, these are as many rows as a timer command writes. */
+/** The most keys of one page. With the deletions of a move, that is as many rows as one timer command writes. */
 export const maxCopiedKeys = 250;
-/** With its operations and the remembered result, a page fits into an entry of the log. */
+/**
+ * The most bytes of one page. With its operations and the remembered result, such a page still fits into an entry of
+ * the log.
+ */
 export const maxPageBytes = 1_400_000;
 /** A transaction names a key and its new name up to three times each. */
 const namesPerKey = 3;
@@ -168,7 +178,10 @@ async function readHolders(
   return (await Promise.all(parts)).flatMap(({ items }) => items);
 }
 
-/** The copy of a prefix passes over the copies that it has already made, so it can be started again. */
+/**
+ * Throws `precondition_failed` if a new name is taken. The copy of a prefix accepts a key that equals its source,
+ * because an earlier run may have made it. So an interrupted copy can be started again.
+ */
 async function refuseTaken(
   store: StoreClient,
   { isPrefix, moves }: Copy,

@@ -110,7 +110,10 @@ function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyW
   throw new Error(`a revert returned the result of a ${result?.kind}`);
 }
 
-/** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */
+/**
+ * Builds the put of a past item. The key keeps its present lease if that is the one it had at the past revision, or if
+ * its past lifetime is unknown.
+ */
 function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
   const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
   const { hasLeftLease = false, ...terms } = lifetime ?? {};

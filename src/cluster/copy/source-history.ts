@@ -1,4 +1,11 @@
-/** Refuses to write the keys of a past revision if that would compact the revision before all of them are stored. */
+/**
+ * Refuses to write the keys of a past revision if that would compact the revision before all of them are stored.
+ *
+ * Suppose that a prefix was deleted by accident, and an operator copies it back from an earlier revision. The history
+ * has the only copy of those keys. The copy itself adds bytes and revisions, and a store that gets short of space, or
+ * exceeds its retention, compacts its history. The later pages would then be lost. So copies and reverts first estimate
+ * their growth here.
+ */
 
 import { minStoreBytes, readHistoryLimit, retentionOf } from "../../env.ts";
 import { maxPageItems } from "../../kv/limits.ts";
@@ -10,16 +17,19 @@ import { reportGroup } from "../members/node-status.ts";
 import type { StoreClient } from "../store/store.ts";
 import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } from "./plan.ts";
 
-/** The keys after so many count with the mean size of those before, so that the check fits into one request. */
+/**
+ * The most keys whose sizes are read, so that the check fits into one request. Further keys count with the mean size of
+ * these.
+ */
 const maxMeasuredKeys = 20 * maxPageItems;
-/** The same for revisions. The later ones count by their numbers. */
+/** The most revisions that are read to find skipped numbers. After them, each number counts as a revision. */
 const maxCountedRevisions = 20 * maxPageItems;
 /** The rows of a key in the history, the index, the leases and the remembered result. */
 const rowBytes = 200;
 /** The state and the log each store a key, in pages of the database that are not full. */
 const storedCopies = 2.25;
 
-/** A shorter write takes not even the smallest store from `shortAt` to `fullAt`. */
+/** A smaller write needs no check, because it can't take even the smallest store from `shortAt` to `fullAt`. */
 const minFillingBytes = ((fullAt - shortAt) * minStoreBytes) / storedCopies;
 
 /**

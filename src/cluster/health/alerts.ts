@@ -1,4 +1,10 @@
-/** Posts the changes of a deployment's health to a webhook. */
+/**
+ * Posts the changes of a deployment's health to a webhook.
+ *
+ * The cron trigger calls `announceHealth`. It surveys all groups, and compares their findings with those that were last
+ * posted, which the deployment's monitor object keeps. If something differs, it surveys again a few seconds later, so
+ * that a brief election raises no alert.
+ */
 
 import { type Env, hasStore } from "../../env.ts";
 import { readTiming } from "../../settings/timing.ts";
@@ -64,7 +70,8 @@ async function findChanges(cluster: ClusterClient, env: Env): Promise<readonly C
       .catch(() => undefined);
     return changesIn(told === undefined ? found : { ...found, announced: new Map([["", told]]) });
   };
-  // Scrapes must not silence the alerts, so it goes on in any case.
+  // Requests for health or metrics can use up the memory for surveys. They must not silence the alerts, so this survey
+  // runs even if it is refused a share.
   return await withShare("surveys", { bytes: maxSurveyBytes, waitMs: surveyMs, refused: survey }, survey);
 }
 

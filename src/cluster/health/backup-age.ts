@@ -1,4 +1,9 @@
-/** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
+/**
+ * Records the outcome of each backup at the monitor, so that a report needs no list of the bucket.
+ *
+ * The monitor is one unreplicated object of the deployment, which keeps a note for each group. Backups write to that
+ * note. Health reports read it, and `backupStateOf` derives findings such as `backup_old` from it.
+ */
 
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import type { Env } from "../../env.ts";
@@ -40,7 +45,10 @@ export interface GroupIdentity {
   readonly unfinishedMs?: readonly number[];
 }
 
-/** A Worker does not know its schedule. This allows for a daily one. */
+/**
+ * A backup that is older than this is overdue. A Worker does not know the schedule of its cron trigger, so this allows
+ * for a daily one.
+ */
 export const maxBackupAgeMs = 26 * 3_600_000;
 
 export function backupMade(group: string, epoch: number): BackupOutcome {

@@ -1,4 +1,9 @@
-/** Derives from the state of a group what is wrong with it, and what its operator should do. */
+/**
+ * Derives from the state of a group what is wrong with it, and what its operator should do.
+ *
+ * A finding is one problem, with a code, a level, a text and advice. `healthOf` computes them from the statuses of a
+ * group's nodes, without any call. `GET /cluster`, the survey of all groups and the alerts show them.
+ */
 
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
@@ -69,13 +74,23 @@ export interface Health {
 
 type Plan = readonly Pick<MemberSpecification, "locationHint" | "role">[];
 
+/** A node that is more than this many entries behind gets `node_lags`. */
 const muchLag = 1000;
+/** A store that uses more than this share of its limit is nearly full. */
 const scarceShare = 0.8;
-/** A node refuses the write that would take it past 90%, so a full one stays just below that. */
+/**
+ * A store that uses more than this share of its limit is full. A node refuses the write that would take it past 90%, so
+ * a full one stays just below that.
+ */
 const fullShare = 0.89;
+/** A follower whose round trip to the leader takes this long can be slow. */
 const slowMs = 300;
-/** Between the farthest regions a healthy round trip reaches `slowMs`, so it must also exceed the estimate by this factor. */
+/**
+ * Between the farthest regions a healthy round trip reaches `slowMs`. So a slow follower must also take this many times
+ * as long as the estimate for its distance.
+ */
 const slowFactor = 2;
+/** A store that uses less than a quarter of its limit gets `store_filling` only if it will be full within this time. */
 const nearMs = 24 * 3_600_000;
 
 export function finding(code: FindingCode, nodes: readonly { id: string }[], text: string, advice: string): Finding {
@@ -125,14 +140,20 @@ function toleranceOf(voters: number): number {
 }
 
 const votersIn = ({ nodes }: GroupState): NodeState[] => nodes.filter(({ member }) => member === "voter");
-/** Without its storage, a node of wrangler.toml begins anew and is fenced. One that was added later stays empty. */
+/**
+ * Whether a node has lost its storage. A node that wrangler.toml lists then begins anew, and is fenced: it neither
+ * votes nor stores entries. A node that was added later stays empty.
+ */
 const isLost = ({ standing, reason }: NodeState): boolean => standing === "fenced" || reason === "empty";
 const isSilent = (node: NodeState): boolean => !node.reachable && !isLost(node);
 const isFenced = (node: NodeState): boolean => isLost(node) || node.standing === "superseded";
 const isCandidate = ({ role }: NodeState): boolean => role === "preCandidate" || role === "candidate";
 const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
 
-/** Callers and the leader each need a majority, but not the same one. So the voters that they miss are not added up. */
+/**
+ * Whether the caller of this check reaches a majority, and the leader does too. These need not be the same voters, so
+ * those that each of them misses are counted separately.
+ */
 function hasMajority(state: GroupState, unheard: readonly string[] = []): boolean {
   const voters = votersIn(state);
   const missing = [voters.filter(isOut), voters.filter(({ id }) => unheard.includes(id))];

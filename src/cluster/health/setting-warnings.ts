@@ -1,4 +1,9 @@
-/** Finds the settings that are wrong, unsafe or without effect, before a request needs them. */
+/**
+ * Finds the settings that are wrong, unsafe or without effect, before a request needs them.
+ *
+ * Most `RAFT_…` variables are read only when some request needs them, so an invalid one could go unnoticed for long.
+ * This module has a check for each. The health report shows the results as findings, and a local start prints them.
+ */
 
 import { movingBack } from "../../settings/moves.ts";
 import * as settings from "../../env.ts";
@@ -11,7 +16,7 @@ import { readBackupPlan } from "../base/backup-plan.ts";
 import { type Finding, finding } from "./findings.ts";
 
 type Variables = Omit<settings.Env, "RAFT_NODE">;
-/** Throws an `Error` that names the mistake, but never the value, which may be a secret. */
+/** Throws an `Error` that says what is invalid. It never quotes the value, which may be a secret. */
 type Check = (env: Variables, warn: Warn, value: unknown, name: string) => unknown;
 
 const must =
@@ -61,7 +66,7 @@ const checks: Readonly<Record<string, Check>> = {
 };
 
 /**
- * Returns a sentence for each mistake.
+ * Returns a message for each validation error.
  *
  * @param closerChecks by variable, for those whose readers this folder can't import
  */
@@ -94,7 +99,7 @@ export function settingFindings(env: Variables): Finding[] {
   return [finding("maintenance", [], text, "Deploy without it when your work is done."), ...misconfigured];
 }
 
-/** Returns a sentence if a deployment has a timing that suits only one machine. */
+/** Returns a message if a deployment has a timing that suits only one machine. */
 export function unsafeProfile({
   RAFT_PROFILE: name = defaultProfile,
   RAFT_TIMINGS: tables,
@@ -108,7 +113,7 @@ export function unsafeProfile({
   return name === "laptop" ? 'RAFT_PROFILE is "laptop", whose timeouts depose healthy leaders between regions.' : null;
 }
 
-/** Returns a sentence if a table of an earlier wrangler.toml replaces the active profile with another protocol. */
+/** Returns a message if a table of an earlier wrangler.toml replaces the active profile with another protocol. */
 export function outdatedProfile(env: Variables): string | null {
   const { RAFT_PROFILE: name = defaultProfile, RAFT_TIMINGS: tables } = env;
   if (typeof name !== "string" || !Object.hasOwn(profiles, name) || !isObject(tables)) return null;

@@ -1,4 +1,14 @@
-/** Finds the health of all groups, and takes that of an idle one from the monitor. */
+/**
+ * Finds the health of all groups, and takes that of an idle one from the monitor.
+ *
+ * `GET /v1/deployment/health` and the alerts call `surveyGroups`. A deployment can have thousands of idle groups, and
+ * to ask all their nodes each time would be slow and expensive. So the monitor, one unreplicated object of the
+ * deployment, keeps the last report on each group. The nodes of an idle group promise to notify the monitor when they
+ * wake.
+ *
+ * A report is stored with a stamp: the number of such notices, the revision of the group's entry in the directory, and
+ * the deployed version. A survey asks a group again only if its stamp has changed, or its report is too old.
+ */
 
 import { type Env, hasStore, isIdentifier, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
@@ -41,9 +51,12 @@ interface Report extends GroupIdentity {
   readonly health: Health;
   readonly nodes: readonly NodeSummary[];
   readonly usage: GroupUsage;
-  /** Of each node that reports them. */
+  /** The version of the rules that each node has stored, as far as it reports that. */
   readonly storedRules?: readonly number[] | undefined;
-  /** The `stampOf` under which it is current. Missing unless all nodes were idle, and will notify the monitor of their waking. */
+  /**
+   * The report is current while the group has this stamp. Missing unless all nodes were idle, and have promised to
+   * notify the monitor when they wake.
+   */
   readonly stamp?: string;
 }
 
@@ -83,16 +96,25 @@ export interface SurveyOptions {
 
 /** A report of another format is ignored, so its group is asked again. */
 const format = 1;
-/** A group that waits this long for its turn counts as unchecked. */
+/** If a survey has no time left for a group that is due, and its report is older than this, it counts as unchecked. */
 const maxWaitMs = 15 * 60_000;
-/** While one group misses a node, idle groups have probably lost theirs in the same region. */
+/**
+ * The maximum age of reports while some group has an unreachable node. Idle groups have then probably lost their nodes
+ * in the same region, and a node that is down sends no notice.
+ */
 const maxOutageAgeMs = 5 * 60_000;
-/** The platform queues a request's calls beyond six, and their timeouts would run meanwhile. */
+/**
+ * How many groups are asked at a time. The platform queues a request's calls beyond six, and their timeouts would run
+ * meanwhile.
+ */
 const concurrentGroups = 2;
 /** Limits the memory of a survey. */
 const maxGroups = 5000;
 const pageGroups = 1000;
-/** A new node starts an election within `electionMinMs`, which is 2.5 s in a deployment. */
+/**
+ * How long a survey waits for the first election of a new group. A new node starts one within `electionMinMs`, which is
+ * 2.5 s in a deployment.
+ */
 const maxFirstElectionMs = 4000;
 const firstElectionPauseMs = 400;
 

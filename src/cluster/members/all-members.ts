@@ -11,7 +11,7 @@ import { firstDiscoveryMs } from "../routing/retry-policy.ts";
 import { type CallResult, isMember, type NodeCall } from "../routing/transport/node-call.ts";
 import type { Target } from "../access/target.ts";
 
-/** For each node: the call, its answer, and what is built from that. */
+/** The memory that a report takes for each node: the call, its answer, and what is built from that. */
 const reportBytes = { status: 16 * 1024, metrics: 64 * 1024 } as const;
 /** A report takes a few rounds of calls. */
 export const maxReportMs = 10_000;
@@ -84,7 +84,10 @@ function hasServingMajority(attempts: readonly NodeAttempt[]): boolean {
   return 2 * voters.filter(({ attempt }) => isMember(attempt)).length > voters.length;
 }
 
-/** A minority may have missed its removal, and a node that has lost its storage knows only the nodes in wrangler.toml. */
+/**
+ * Whether the group may have moved to other nodes than these. A responding minority may have missed its own removal,
+ * and a node that has lost its storage knows only the nodes in wrangler.toml.
+ */
 function mayHaveMoved(attempts: readonly NodeAttempt[]): boolean {
   const isExplained = ({ attempt }: NodeAttempt): boolean =>
     attempt.kind === "refusal"

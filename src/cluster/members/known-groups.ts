@@ -1,4 +1,10 @@
-/** Refuses groups that the directory does not have, unless they are created by use. */
+/**
+ * Refuses groups that the directory does not have, unless they are created by use.
+ *
+ * The first call to a Durable Object creates it, so a mistyped name would create a group. A deployment can forbid that.
+ * `ClusterClient` then looks each new name up in the directory, the list of groups in the system group, before it calls
+ * a node. The isolate remembers the names that it has found.
+ */
 
 import { parsePartition, type Partition, partitionMark, partitionName } from "../../client/base/partition-name.ts";
 import { listQuery } from "../../kv/operations.ts";

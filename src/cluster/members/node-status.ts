@@ -1,4 +1,10 @@
-/** Calls the nodes of a group directly, for their statuses or for a step of its administration. */
+/**
+ * Calls the nodes of a group directly, for their statuses or for a step of its administration.
+ *
+ * An ordinary request goes to the leader and is retried. Health reports, deletions and recoveries instead need to know
+ * what each node says, also while there is no leader. `reportGroup` asks all members once, and returns each status, or
+ * the reason why it is missing.
+ */
 
 import { isLaterFormat } from "../../bytes/later-format.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";

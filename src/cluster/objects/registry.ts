@@ -1,4 +1,15 @@
-/** The keys by which the bucket of the backups knows the objects of one replicated class (docs/internals/object-backups.md). */
+/**
+ * The keys by which the bucket of the backups knows the objects of one replicated class
+ * (docs/internals/object-backups.md).
+ *
+ * A Worker can't list the objects of a class, and to ask each one for changes would wake them all. So each object
+ * registers an entry in R2, and leaves a notice there at its first change after each backup. The cron trigger lists the
+ * notices, and backs up those objects. Each backup begins a new round, so that a change during the backup gets a notice
+ * with another key.
+ *
+ * An object is identified by the name of its Raft group. The position of an entry is its key below `names/`, by which
+ * lists are sorted.
+ */
 
 import { callBucket, ignoringLock, listBucket, putText } from "../base/bucket.ts";
 
@@ -54,7 +65,10 @@ export interface Run {
   readonly publishedAs?: string | undefined;
 }
 
-/** A list returns the metadata of its keys, which can have 8 kB each (R2 docs, "Limits"). A longer name is only in the body. */
+/**
+ * The longest entry that is copied whole into the metadata of its key. A list returns that metadata, which can have 8
+ * kB for each key (R2 docs, "Limits"). The name of a longer entry is only in the body.
+ */
 const maxListedLength = 4000;
 const maxReasonLength = 300;
 const maxBackups = 20_000;
@@ -80,7 +94,11 @@ export class Registry {
   readonly id: string;
   private readonly folder: string;
 
-  /** Each class of each Worker has its own ids. So a copy of the Worker gets another folder, and a renamed binding does not. */
+  /**
+   * Returns the registry of a class in this deployment. Its folder is named after an id from the class's namespace, and
+   * each class of each Worker has its own ids. So a copy of the Worker gets another folder, and a renamed binding does
+   * not.
+   */
   static of(bucket: R2Bucket, namespace: DurableObjectNamespace): Registry {
     return new Registry(bucket, namespace.idFromName("deployment").toString().slice(0, 16));
   }
@@ -147,7 +165,10 @@ export class Registry {
     return await this.has(this.backupKey(group, lastBackup));
   }
 
-  /** Records that a key has disappeared. So may the entries of idle objects, which nothing else lists. */
+  /**
+   * Records that a key has disappeared from the bucket. The entries of idle objects may then be gone too, and nothing
+   * else lists those objects.
+   */
   async addLoss(): Promise<void> {
     // After a loss, many objects find it out at once.
     if ((await this.loss()) === undefined) await putText(this.bucket, `${this.folder}lost`, "").catch(ignoringLock);
@@ -169,7 +190,9 @@ export class Registry {
     });
   }
 
-  /** Each has a key of its own, so a slow backup that began earlier can't delete it. */
+  /**
+   * Records a failed backup. Each failure has a key of its own, so a slow backup that began earlier can't delete it.
+   */
   async addFailure(group: string, reason: string): Promise<void> {
     const metadata = { reason: encodeURI(reason.slice(0, maxReasonLength).toWellFormed()) };
     await putText(this.bucket, `${this.folder}failed/${group}/${randomTag()}`, "", metadata);

@@ -1,4 +1,11 @@
-/** Restarts a group from one survivor after the permanent loss of the majority. */
+/**
+ * Restarts a group from one survivor after the permanent loss of the majority.
+ *
+ * An operator names the survivor, through `raftctl recover` or the administration of a replicated object. That node
+ * then becomes the only voter of a new generation of the group. Writes that it has missed are lost. So `recoverGroup`
+ * first tries to prove that the recovery is wrong: it makes a linearizable read, and meanwhile asks every node that it
+ * can find. It refuses if a majority is alive. Without `force`, it also refuses if another node has a newer log.
+ */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
@@ -22,7 +29,10 @@ import type { Target } from "../access/target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */
 const maxProofMs = 12_000;
-/** The record of members may be lost as well. */
+/**
+ * How long one read of a record of members may take. Such an object lists the nodes that have ever joined the group,
+ * and may be lost as well.
+ */
 const maxRecordMs = 2000;
 /** These pauses give about ten calls to each node within the default timeout. */
 const firstPauseMs = 100;
@@ -85,7 +95,9 @@ export async function recoverGroup(
     checkNewest(survivor, responding);
     checkStillMember(survivor, responding);
   }
-  // If the group was created again, its nodes would return and replace a recovery that has the epoch of the first one.
+  // A node without a log learns the epoch of its group from the record of members. Without that, the recovery would
+  // have the epoch of the first group of this name. If the group was created again since, its nodes would return and
+  // replace the recovered one.
   if (survivor.log.lastIndex === 0 && !hasRecord) {
     const cause = `${node} has no log, and the record of members that names its group is not responding.`;
     throw new ApiError("node_unreachable", `${cause} Recover a node with a log, or wait for the record.`);

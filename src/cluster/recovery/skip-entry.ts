@@ -1,4 +1,11 @@
-/** Takes a group past an entry of its log at which the state machine throws on every node. */
+/**
+ * Takes a group past an entry of its log at which the state machine throws on every node.
+ *
+ * If `apply` throws for a committed command, every node fails at the same entry, and the group stops. The decision to
+ * skip it can't go through the log, because no later entry is applied. So the Worker calls the nodes directly, in three
+ * steps. `ask` finds out whether a node has applied the entry, `mark` stores the skip at each node, and `decide` tells
+ * them that a majority has it.
+ */
 
 import {
   internalPath,

@@ -1,4 +1,10 @@
-/** Accounts for the memory of searches, since the slot of a request covers only one call. */
+/**
+ * Accounts for the memory of searches, since the slot of a request covers only one call.
+ *
+ * A search calls several nodes at once, for example to find their leader. During an outage thousands of requests would
+ * do that together, and their open calls could fill the isolate's memory. So `NodeClient` counts each such call, and no
+ * new search begins while their budget is used up.
+ */
 
 import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";

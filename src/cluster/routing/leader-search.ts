@@ -1,4 +1,14 @@
-/** Takes a request to the leader of its group, wherever that is. */
+/**
+ * Takes a request to the leader of its group, wherever that is.
+ *
+ * `RetryLoop` asks a `LeaderSearch` for each next step. Usually the isolate knows the leader, and the first attempt
+ * succeeds. Otherwise the search runs a discovery, which asks all nodes for their status. If that finds no working
+ * leader, the request's `LeaderMonitor` asks for an election. While enough other requests run discoveries, this one
+ * waits for their result.
+ *
+ * A quiescent follower gets no heartbeats, so the leader that it names may have failed unnoticed. That is called
+ * hearsay, and only a call that may be repeated relies on it.
+ */
 
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf } from "../../protocol/membership.ts";
@@ -47,7 +57,10 @@ export async function runAtLeader(loop: RetryLoop, attempt?: LeaderAttempt): Pro
   return { body, position, ambiguous: loop.state.ambiguous };
 }
 
-/** A step beside or before the attempts of a request. It gets no log line, because that request may still succeed. */
+/**
+ * Returns when a majority has confirmed a leader. This is a step beside or before the attempts of a request, so its
+ * failure is not logged: that request may still succeed.
+ */
 export function confirmLeader(nodes: NodeClient, target: Target, body: Uint8Array | null = null): Promise<NodeAnswer> {
   return runAtLeader(
     new RetryLoop(nodes, target, { ...readCall(internalPath.confirm, body), trace: new RequestTrace() }),
@@ -88,7 +101,10 @@ export class LeaderSearch implements Route<Answer> {
     this.attempt = attempt;
   }
 
-  /** All searches of a node share these, because they share its calls. */
+  /**
+   * The open calls for a status. If the caller is itself a node, all its searches share them, because they also share
+   * its six calls.
+   */
   get openCalls(): OpenCalls {
     const { target, view } = this.loop;
     return callerOf(target).isNode ? (view.openCalls ??= new Map()) : (this.ownCalls ??= new Map());
@@ -135,7 +151,10 @@ export class LeaderSearch implements Route<Answer> {
     return this.next();
   }
 
-  /** Only a call that may be repeated can risk a leader that has failed unnoticed. A node has too few calls for that. */
+  /**
+   * The leader to call without a discovery. A leader that is only hearsay may have failed unnoticed, so only a call
+   * that may be repeated risks that. A caller that is itself a node does not, because it has too few calls to lose one.
+   */
   private knownLeader(): MemberSpecification | undefined {
     const { nodes, target, kind, monitor } = this.loop;
     const mayPresume = callKinds[kind].mayRepeat && monitor.suspect === null && !callerOf(target).isNode;
@@ -150,7 +169,10 @@ export class LeaderSearch implements Route<Answer> {
     return sharesRequests || this.loop.view.windowOf(leader.id).admit() ? leader : "window";
   }
 
-  /** See `FirstCalls`. A call with little time left does not wait, because it needs that time for itself. */
+  /**
+   * Whether the call must wait until this leader has responded to earlier ones (see `FirstCalls`). A call with little
+   * time left does not wait, because it needs that time for itself.
+   */
   private isDelayedAt({ id }: MemberSpecification): boolean {
     const { target, view, call, remainingMs, attemptMs } = this.loop;
     if (!mayBeBlocked(target) || !view.isUnheard(id) || remainingMs < 3 * maxSilenceMs) return false;
@@ -209,8 +231,9 @@ export class LeaderSearch implements Route<Answer> {
     const isLost = this.isOnHearsay && monitor.suspect !== null && this.hasTimedOut;
     this.isOnHearsay = false;
     if (!isLost || !view.may("requestElection")) return search();
-    // Another call may have the turn to search, but it lacks this evidence. Without an election now, all followers would act on
-    // the reports of the silent leader together, and split the vote.
+    // A leader that was only hearsay has timed out. Another request may be running the discovery, but it does not know
+    // that. So this one asks for an election at once. Otherwise all followers would act on the reports of the silent
+    // leader together, and split the vote.
     const voters = this.witnesses ?? view.nearest(view.members?.filter(({ id }) => !view.isUnheard(id)) ?? []);
     return monitor.requestElection(voters, monitor.suspect, statusCall(target, this.discoveryMs)).then(search);
   }

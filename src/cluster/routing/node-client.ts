@@ -1,4 +1,14 @@
-/** Calls nodes, and learns the position, leader and members of their group from the responses. */
+/**
+ * Calls nodes, and learns the position, leader and members of their group from the responses.
+ *
+ * Each `ClusterClient` has one `NodeClient`, through which all its calls pass. It does not retry. It makes one call,
+ * and records the outcome in the `GroupView` of that group, from which later requests choose their nodes. A node is in
+ * doubt if it has failed a call, or has left one unanswered for too long.
+ *
+ * The platform lets a request have six calls open, and queues further ones. A call to a node that hangs keeps its place
+ * until its timeout, so much of this class avoids calling such a node twice. If no known node responds, the group may
+ * have moved. The records of members, which are objects that list the nodes that have joined, then lead to it.
+ */
 
 import { identifiersIn, regions } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
@@ -52,11 +62,14 @@ interface RecordSearch {
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 const maxLoggedErrors = 100;
-/** Leaves a request two of its six calls. */
+/** The most nodes whose round trips `reconsider` measures at once. That leaves the request two of its six calls. */
 const maxMeasured = 4;
 const slotPollMs = 50;
 
-/** The first call to an object decides where it runs, so each call names the region. */
+/**
+ * The records of members that a group can have in the regions. The first call to an object decides where it runs, so
+ * each call names the region.
+ */
 export const regionalRecords = regions.map((region): MemberSpecification => {
   return { id: regionalRecord(region), role: "voter", locationHint: region };
 });
@@ -73,7 +86,10 @@ export class NodeClient {
 
   /** Where the callers of this isolate are. Null if the platform has not said so. */
   location: Location | null = null;
-  /** From the last status. All groups of one client have the same class. */
+  /**
+   * The methods of a replicated class that only read, from the last status. All groups of one client have the same
+   * class.
+   */
   readMethods: readonly string[] | undefined;
 
   constructor(askMonitor?: AskMonitor) {
@@ -82,8 +98,9 @@ export class NodeClient {
   }
 
   /**
-   * For a request that has failed although its group should have served it. The monitor keeps its report on an idle group
-   * until a node wakes, and no node that is down does that.
+   * Makes the next health survey ask this group again, after a request has failed that the group should have served.
+   * The deployment's monitor keeps its report on an idle group until a node announces that it has woken, and a node
+   * that is down announces nothing.
    */
   outdateReport({ env, group, keepAlive, isMonitored = false }: Target): void {
     if (this.askMonitor === undefined || keepAlive === undefined || !isMonitored) return;
@@ -180,8 +197,9 @@ export class NodeClient {
   }
 
   /**
-   * The location that calls name, so that the leadership can follow them. The platform tells a binding none. It names that of
-   * its quickest node, if that node saves it at least half of the way from there to the leader.
+   * The location that calls name, so that the leadership can move towards the callers. The platform gives a binding no
+   * location. It then names the region of its quickest node, but only if that node is clearly nearer than the leader:
+   * by at least half of the estimated round trip between the two.
    */
   locationFor(target: Target): Location | null {
     if (this.location !== null) return this.location;
@@ -203,8 +221,9 @@ export class NodeClient {
   }
 
   /**
-   * The calls of one request search, report and check at the same time. If each asked a node that hangs, two such nodes would
-   * take all six calls. So a node that is in doubt gets one such call at a time. That call may end with its request, so it counts for a second.
+   * Asks a node for its status, but a node in doubt only one call at a time. One request can search, report and check
+   * at the same time. If each of these asked a node that hangs, two such nodes would take all its six calls. The
+   * platform may end the open call with its request, so others wait for it for at most a second.
    */
   private async askOneAtATime(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const view = this.view(call);
@@ -226,7 +245,8 @@ export class NodeClient {
 
   private async callNow(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const startMs = Date.now();
-    // A request that waited for its next answer while it holds the last one could wait for itself.
+    // The request's previous answer stops counting here. If it kept that memory while it waits for the memory of the
+    // next one, it could wait for itself.
     call.memory?.holdAnswer(undefined);
     const view = this.view(call);
     const node = view.node(member.id);
@@ -250,7 +270,11 @@ export class NodeClient {
     return isOutdated ? { kind: "unreachable", reason: "empty" } : attempt;
   }
 
-  /** Callers that share their six calls probe for one group at a time. The platform may have dropped that probe. */
+  /**
+   * Checks in the background whether this isolate reaches the voter that a leader has nominated as its successor.
+   * Callers that share their six calls do that for one group at a time. The platform may have dropped a running probe,
+   * so it counts only until a deadline.
+   */
   private probe(call: NodeCall, leader: MemberSpecification, nominee: string): void {
     if (call.keepAlive === undefined || (mayBeBlocked(call) && Date.now() < this.probeEndsMs)) return;
     this.probeEndsMs = Date.now() + maxDiscoveryMs;

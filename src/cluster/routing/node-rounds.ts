@@ -1,4 +1,14 @@
-/** The route of a request that any node may serve: one node after another, in rounds. */
+/**
+ * The route of a request that any node may serve: one node after another, in rounds.
+ *
+ * Stale reads and watches use it with a `RetryLoop`. A round calls each node once, the nearest first. If none serves
+ * the request, the loop pauses and the next round begins.
+ *
+ * Such a node may still need the leader, for example to confirm the start of a watch. In an idle group that leader may
+ * be lost unnoticed, and every node would then wait for it in vain. So beside a late attempt, the route looks for a
+ * proof: a leader that a majority has just confirmed. That search gets a lost leader replaced. A node that times out
+ * although there is a proof is stranded, and later reads avoid it.
+ */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
@@ -30,7 +40,7 @@ interface Round {
   rest: readonly MemberSpecification[];
   /** The ids of the nodes from which `rest` was chosen. */
   known: string;
-  /** Whether the window of a node has admitted no call. */
+  /** Whether a node was skipped because this isolate has too many calls queued there (`CallWindow`). */
   isCrowded: boolean;
   readonly hasChoice: boolean;
   readonly failures: { readonly node: string; readonly result: Unserved }[];
@@ -47,7 +57,7 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
   private prefersLeader = false;
   /** The proof from before the last attempt, which says nothing about its failure. */
   private outdatedProof: object | undefined;
-  /** These have waited in vain although the group had a leader. */
+  /** The nodes that have waited in vain although the group had a leader. */
   private readonly stranded: string[] = [];
 
   constructor(search: LeaderSearch, rounds: Rounds<Result>) {
@@ -174,7 +184,10 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
     target.keepAlive?.(proof);
   }
 
-  /** It leaves time for further nodes, which may be recent enough without a leader. */
+  /**
+   * Waits for a proof, for at most half of the remaining time. The rest is for further nodes, which may be recent
+   * enough without a leader.
+   */
   private async awaitProof(): Promise<void> {
     const { target, view, remainingMs } = this.loop;
     const deadline = new Deadline(Math.min(maxDiscoveryMs, Math.floor(remainingMs / 2)));

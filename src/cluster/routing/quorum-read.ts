@@ -18,9 +18,12 @@ import { nodeCall, type NodeClient } from "./node-client.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import type { CallResult, NodeAnswer } from "./transport/node-call.ts";
 
-/** A request may wait for six calls at once. */
+/**
+ * The most voters of a group that gets quorum reads. All are asked at once, and the platform lets a request have six
+ * calls open.
+ */
 const maxVoters = 5;
-/** Only an active group compares its replicas, so some reads wake it all the same. */
+/** The share of quorum reads that wake the group all the same, because only an active group compares its replicas. */
 const wakingShare = 0.01;
 
 /** Only the leader sees all requests of a caller with a limited rate. */

@@ -1,4 +1,10 @@
-/** Maps the refusal of a node to the next step of the Worker and the error for the client. */
+/**
+ * Maps the refusal of a node to the next step of the Worker and the error for the client.
+ *
+ * A node refuses a call with a code such as `not_leader`. The table here says for each code whether another attempt can
+ * help, and what the code shows about the leader. The retry policy reads it. A `final` error ends the request at once,
+ * and a `failure` is what the client gets if the time runs out.
+ */
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
@@ -101,7 +107,7 @@ export function finalError({ code, message }: Pick<Refusal, "code" | "message">)
   return handlingOf(code).final?.(message);
 }
 
-/** The node's reason as a sentence, if it is more precise than the message of its `failure`. */
+/** The node's reason as a message for the client, if it is more precise than the message of its `failure`. */
 export function reasonOf({ code, message }: Pick<Refusal, "code" | "message">): string | undefined {
   if (handlingOf(code).hasReason !== true || message === "") return undefined;
   return withPeriod(message.charAt(0).toUpperCase() + message.slice(1));

@@ -1,4 +1,10 @@
-/** Reports the failed and the slow requests of an isolate, in its log and to the monitor. */
+/**
+ * Reports the failed and the slow requests of an isolate, in its log and to the monitor.
+ *
+ * `RetryLoop` passes the trace of each request here when it ends. An outage can fail thousands of requests a second, so
+ * all are counted, but only a few are logged. The counts and the latest lines go to the monitor, one unreplicated
+ * object of the deployment, which collects them from all isolates.
+ */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import {
@@ -15,7 +21,7 @@ import { ApiError, type ErrorCode } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";
 import { type RequestTrace, withRegion } from "./request-trace.ts";
 
-/** A write from the far side of the world takes half as long. */
+/** A request that takes this long is slow. A write from the far side of the world takes half as long. */
 const slowMs = 1000;
 /** In each period an isolate logs one line for each group and code, and at most `maxLines` in all. */
 const periodMs = 10_000;
@@ -23,7 +29,10 @@ const maxLines = 20;
 const maxSeries = 200;
 const resendAfterMs = 60_000;
 
-/** Other errors are a decision about the request, and their messages can contain its keys or values. */
+/**
+ * The codes that count as a failure of the group. Other errors are a decision about the request, and their messages can
+ * contain its keys or values.
+ */
 const failures: ReadonlySet<ErrorCode> = new Set(["no_leader", "timeout", "unavailable", "overloaded", "store_full"]);
 
 export function isFailure(error: unknown): error is ApiError {

@@ -1,4 +1,11 @@
-/** Makes the attempts of one request, as the retry policy decides. */
+/**
+ * Makes the attempts of one request, as the retry policy decides.
+ *
+ * Each read, write or opening of a stream runs in a `RetryLoop`. A `Route` chooses the node of each attempt:
+ * `LeaderSearch` if only the leader can serve it, and otherwise `NodeRounds`. After a failure, the functions of
+ * `retry-policy.ts` decide whether another attempt follows. The loop owns the deadline and the pauses, and builds the
+ * error, which says whether a write may still take effect. docs/internals/retries.md gives an overview.
+ */
 
 import { systemGroup } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
@@ -43,7 +50,11 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
   readonly trace?: RequestTrace;
 }
 
-/** A request pauses after a failure, for the search of another request, for the response to the `FirstCalls`, or for room in a `CallWindow`. */
+/**
+ * The reasons for which a request pauses. `backoff`: an attempt has failed. `search`: another request is looking for
+ * the leader. `response`: the leader has yet to respond to the `FirstCalls`. `window`: too many calls are queued at the
+ * node (`CallWindow`).
+ */
 export type Pause = "backoff" | "search" | "response" | "window";
 export type RouteStep = MemberSpecification | Pause;
 export type Served = { readonly kind: "answer" | "open" };
@@ -56,7 +67,10 @@ export interface Route<Result extends Served> {
   failed(node: MemberSpecification, result: Unserved): RetryDecision;
 }
 
-/** Of a crowd that waits for the search of another request, one in this time checks whether that still runs. */
+/**
+ * Many requests can wait for the search of another one, which the platform may have ended. Each waits this much longer
+ * than the one before it, so that only one at a time checks whether that search still runs.
+ */
 const crowdSlotMs = 20;
 
 const callNames: Readonly<Partial<Record<LeaderCall["path"], RequestLine["call"]>>> = {
@@ -77,7 +91,10 @@ export class RetryLoop {
   private readonly trace: RequestTrace;
   private backoff: Backoff | undefined;
   private attempts: Attempts | undefined;
-  /** The `seenIndex` of the first attempt that may have taken effect. */
+  /**
+   * An index that was applied before the first attempt that may have taken effect was sent. When a write without an
+   * idempotency key is repeated, the leader searches its log from there for that attempt.
+   */
   private sinceIndex = 0;
 
   /** The timeout starts here, after the client has sent its body. */
@@ -216,7 +233,10 @@ export class RetryLoop {
     return this.error(failure, message + subject, { facts: { platform: platform.limit } });
   }
 
-  /** A further sentence for a group without a leader, which tells an election from a lost majority. */
+  /**
+   * An addition to the message for a group without a leader. It names the silent nodes, which tells an election from a
+   * lost majority.
+   */
   private silence(): string {
     const silent = this.nodes.silentMembers(this.target, this.trace.startMs);
     if (this.state.failure !== "no_leader" || silent.length === 0) return "";

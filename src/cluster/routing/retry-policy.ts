@@ -1,4 +1,13 @@
-/** Decides what a request does next, and for how long, in functions without a clock or I/O. */
+/**
+ * Decides what a request does next, and for how long, in functions without a clock or I/O.
+ *
+ * `RetryLoop` makes the calls, and passes each failure here with its `RetryState`. The result is the next state, and
+ * whether to retry. The kind of a call (`callKinds`) decides whether it may be repeated after an unknown outcome.
+ *
+ * The Worker can't tell a lost call from a slow one. So most kinds begin with a short attempt, which leaves time for
+ * another, and get a longer one after each timeout. A discovery is a call to all nodes to find their leader, and its
+ * time grows in the same way.
+ */
 
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
@@ -12,20 +21,35 @@ import { isOverloaded, type NodeCall, type Position, type Unserved } from "./tra
 export const firstDiscoveryMs = 600;
 /** The same for a node that is overloaded. */
 export const maxDiscoveryMs = 5000;
-/** If a search takes longer, the cause may be more than an election. */
+/** If a search for the leader takes longer than this, the cause may be more than an election. */
 const maxElectionMs = 2000;
 /** No attempt is shorter than a slow commit around the world. */
 const minAttemptMs = 1000;
-/** Otherwise a call that is lost at the end of a long outage would block its request for as long again. */
+/**
+ * The longest attempt. Attempts grow with each timeout. Without a limit, a call that is lost at the end of a long
+ * outage would block its request for as long again.
+ */
 const maxPatienceMs = 60_000;
-/** If all attempts were short, a long transfer would never finish. If one could take all the time, a lost call would block its client. */
+/**
+ * The factor by which the attempts of a read, or of a large transfer, are lengthened. If all attempts were short, a
+ * long transfer would never finish. If the first could take all the time, a lost call would block its client.
+ */
 const patienceFactor = 4;
-/** Between regions, a write of this size is more often slow than lost, and a retry adds to the load. */
+/**
+ * A write of this size begins with a longer attempt. Between regions it is more often slow than lost, and a retry adds
+ * to the load.
+ */
 const longWriteBytes = 64 * 1024;
-/** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
+/**
+ * How long an attempt waits for a leader that was deposed. Such a node soon learns the outcome of its writes from its
+ * successor, and responds. One that was also removed from the group never does.
+ */
 const maxDeposedMs = 2500;
 export const firstBackoffMs = 10;
-/** An election after a crash or a restart takes some 200 ms. */
+/**
+ * The longest pause between attempts early in a request. It is short, because an election after a crash or a restart
+ * takes some 200 ms.
+ */
 const maxBackoffMs = 80;
 const maxLateBackoffMs = 1000;
 
@@ -35,11 +59,13 @@ const maxLateBackoffMs = 1000;
  */
 export const callKinds = {
   read: { hasEffect: false, mayRepeat: true, growth: patienceFactor },
-  // A slow majority would otherwise confirm or commit each attempt just after its end.
+  // These two kinds grow too. With a fixed time, a slow majority would confirm or commit each attempt just after its
+  // end.
   confirmation: { hasEffect: false, mayRepeat: true, growth: 2 },
   keyedWrite: { hasEffect: true, mayRepeat: true, growth: 2 },
   commandStream: { hasEffect: false, mayRepeat: true, growth: 1 },
-  // The leader finds an earlier attempt in its log. But it keeps no long result, so a slow attempt is not given up.
+  // A write without an idempotency key can be repeated, because the leader finds an earlier attempt in its log. But the
+  // leader keeps no long result, so a slow attempt is not given up.
   keylessWrite: { hasEffect: true, mayRepeat: true, growth: null },
   unrepeatable: { hasEffect: true, mayRepeat: false, growth: null },
 } as const;
@@ -214,7 +240,7 @@ export interface Discovered {
   readonly silent: string | null;
   /** Whether any voter has responded as quiescent. */
   readonly isResting: boolean;
-  /** That node, if it has responded as a quiescent voter. */
+  /** The `silent` node, if it has responded as a quiescent voter. It has then lost its leadership at a restart. */
   readonly restarted: MemberSpecification | undefined;
   /** Whether most voters have responded as members. */
   readonly hasMajority: boolean;

@@ -12,8 +12,9 @@ function pollMsAt(place: number): number {
 }
 
 /**
- * Callers poll, because a promise that another request resolves would continue a Durable Object outside of its `blockConcurrencyWhile`.
- * Only a node is woken: it has its client to itself, and many timers would hold its clock.
+ * The calls that wait for one event. They poll for it, because a promise that another request resolves would continue a
+ * Durable Object outside of its `blockConcurrencyWhile`. Only a caller that is itself a node waits on a promise: it has
+ * its client to itself, and many timers would hold back its clock.
  */
 export class Waiters {
   /** With the end of its wait, the oldest first. Most have none, and an empty map takes memory. */

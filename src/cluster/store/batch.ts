@@ -1,4 +1,13 @@
-/** Runs the lines of a batch, with the steps that streams share: writes through the log, and reads between them. */
+/**
+ * Runs the lines of a batch, with the steps that streams share: writes through the log, and reads between them.
+ *
+ * A batch is a list of operations from one request, its lines. Each line succeeds or fails by itself, but they take
+ * effect in their order. The route for batches runs a `Batch`, and streams of commands use the functions before it.
+ *
+ * All writes go to the leader in one call, each as its own entry. Reads need no entry. They run afterwards, each at the
+ * revision that the write before it has returned, so a read sees the earlier lines and none of the later ones. With an
+ * idempotency key, a retry of the batch gets the same results.
+ */
 
 import type { CommandResult, TxnOperation } from "../../kv/model.ts";
 import type { ReadsQuery } from "../../kv/query-model.ts";
@@ -22,12 +31,15 @@ import {
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
 import { countdown, type Target } from "../access/target.ts";
 
-/** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
+/**
+ * A full store still returns the remembered result of a repeated command up to this size. It may refuse a longer one
+ * although an earlier attempt took effect, so `Batch` then asks for that result with a short command.
+ */
 const shortCommandBytes = 4096;
 
 /** One operation of a batch or of a stream, as a transaction. */
 export interface TxnLine {
-  /** Points in time are durations from `nowMs` on. */
+  /** Builds the transaction. It converts points in time, such as `expires_at`, to durations from `nowMs` on. */
   readonly build: (nowMs: number) => TxnOperation;
   readonly nowMs: number;
   readonly txn: TxnOperation;
@@ -43,8 +55,9 @@ export function txnLineOf(build: TxnLine["build"], nowMs: number): TxnLine {
 }
 
 /**
- * Under an idempotency key, a read has a command that does nothing: its remembered result has the revision to read. An expired
- * write only fetches the result of an earlier attempt.
+ * Encodes the command of a line. With an idempotency key, even a read gets a command, which does nothing. The store
+ * remembers its result, so a retry reads at the same revision. A write whose `expires_at` has passed gets a command
+ * that only fetches the result of an earlier attempt.
  *
  * @param count the number of lines that share the response
  */
@@ -65,7 +78,10 @@ export interface LineRead {
   readonly txn: TxnOperation;
   /** The revision to read, 0 for the present one, or why it is unknown. */
   readonly revision: number | ApiError;
-  /** True if no write follows the read, and no earlier attempt has decided its revision. */
+  /**
+   * Whether the read may use a later revision instead. That is true if no write follows it, and no earlier attempt has
+   * decided its revision.
+   */
   readonly mayMove: boolean;
 }
 

@@ -1,4 +1,9 @@
-/** Reads a value that its request keeps beyond the next call to a node, where an answer stops counting. */
+/**
+ * Reads a value that its request keeps beyond the next call to a node, where an answer stops counting.
+ *
+ * The isolate's memory budget counts an answer only until its request makes the next call. A copy or a revert reads a
+ * value, and then makes further calls before it writes that value again. So it reserves memory for the value here.
+ */
 
 import type { RangeOperation } from "../../kv/model.ts";
 import { Deadline } from "../../support/time.ts";
@@ -7,7 +12,7 @@ import { failureMessages } from "../routing/refusals.ts";
 import type { Found } from "../base/answers.ts";
 import type { StoreClient } from "./store.ts";
 
-/** As it was read, and in a command with its fingerprint. */
+/** How many times such a value is in memory: as it was read, and in a command with its fingerprint. */
 const valueCopies = 4;
 const freeBytes = 4096;
 

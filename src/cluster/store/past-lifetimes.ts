@@ -1,4 +1,11 @@
-/** Finds out which lifetimes keys had at a revision. */
+/**
+ * Finds out which lifetimes keys had at a revision.
+ *
+ * Backups, copies and reverts read keys as they were at a past revision, and must give each one the TTL that it had
+ * left then. An item names only the id of its lease, which may have ended since. The store keeps the terms of such a
+ * lease with the history: its TTL, and its end after the last renewal. These functions read the terms, and the cluster
+ * times of revisions.
+ */
 
 import { maxPageItems } from "../../kv/limits.ts";
 import { type Item, noLease } from "../../kv/model.ts";

@@ -1,4 +1,14 @@
-/** Typed client of one group's key-value store: results are values, and refusals are errors. */
+/**
+ * Typed client of one group's key-value store: results are values, and refusals are errors.
+ *
+ * `ClusterClient` sends bytes to any state machine. `StoreClient` encodes the store's commands and queries for it, and
+ * decodes their results. Routes, bindings and the deployment's own code create one for each request, from the isolate's
+ * client and the request's `Target`.
+ *
+ * It also decides how a write can be retried after a lost response. A command with an idempotency key carries a
+ * fingerprint of its request, and the store returns the first result to each repetition. A harmless command may simply
+ * be applied twice.
+ */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
@@ -119,7 +129,10 @@ export class StoreClient {
     return { ...written, result: resultIfMatched(written, conditions) } as KeyWrite<Operation["kind"]>;
   }
 
-  /** For `noLease` it draws a random id. Before `liveRules`, the store would choose the same ids as all other groups. */
+  /**
+   * Grants a lease. For `noLease` the Worker draws a random id, because before `liveRules` the store would choose the
+   * same ids as all other groups.
+   */
   async grantLease(id: LeaseId, ttlMs: number, repetition: Repetition = {}): Promise<StoreOutcome<"lease">> {
     const [asked, once] = [{ kind: "leaseGrant", id, ttlMs } as const, keyOf(repetition)];
     if (id !== noLease) return await this.command("lease", asked, repetition);
@@ -145,7 +158,10 @@ export class StoreClient {
     }
   }
 
-  /** Also deletes the lease's keys. Another client may then grant the id, so a repetition must not be executed. */
+  /**
+   * Revokes a lease, and deletes its keys. Another client may then grant the same id, so a repetition must not be
+   * executed. The Worker therefore adds an idempotency key if the caller has none.
+   */
   async revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
     try {
       return await this.revoke(id, keyOf(idempotencyKey === null ? exactlyOnce() : { idempotencyKey }));
@@ -338,7 +354,10 @@ async function askNodes(
   return await cluster.queryRecent(target, { query, ...bounds, maxStalenessMs, minGeneration, ...traits });
 }
 
-/** Each voter reads them, and each can have a megabyte. */
+/**
+ * The most single keys in a read that goes to all voters. Each voter reads them all, and each value can have a
+ * megabyte.
+ */
 const maxFewKeys = 4;
 
 /** The default length of a page. */

@@ -1,4 +1,10 @@
-/** One stream of messages from one node, as HTTP or as a WebSocket. */
+/**
+ * One stream of messages from one node, as HTTP or as a WebSocket.
+ *
+ * A watch receives its events over such a stream. For HTTP, `NodeStream` splits the body into messages and detects a
+ * dead node: a healthy one sends an empty part at regular intervals, so a longer silence ends the stream as broken.
+ * `ResumingStream` then continues at another node. A WebSocket is only opened here, and is passed on to the client.
+ */
 
 import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
 import { encodeBase64Url } from "../../bytes/base64.ts";
@@ -21,7 +27,7 @@ import { PartsReader } from "../../bytes/parts.ts";
 const checkIntervalMs = 10_000;
 /** After this many checks without data the node counts as failed. */
 const maxSilentChecks = 3;
-/** The interval for a stream with `internalHeader.lively`. */
+/** The interval for a lively stream, whose node has promised a part every second (`internalHeader.lively`). */
 const livelyIntervalMs = 650;
 /** Such a stream may be silent for so many checks within a message, because a chunk of it can take seconds. */
 const maxChecksInMessage = 7;
@@ -84,7 +90,10 @@ async function open<Stream>(
   }
 }
 
-/** Resolves when more of a message of this size may be read, or the signal has ended the stream. The node holds it meanwhile. */
+/**
+ * Resolves when more of a message of this size may be read, or the signal has ended the stream. The message stays at
+ * the node meanwhile.
+ */
 export type Admit = (bytes: number, signal: AbortSignal) => Promise<void>;
 
 export class NodeStream {

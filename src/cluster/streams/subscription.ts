@@ -1,4 +1,11 @@
-/** A stream of a state machine's messages that continues at another node if its node fails. */
+/**
+ * A stream of a state machine's messages that continues at another node if its node fails.
+ *
+ * `ClusterClient.subscribe` returns one, and watches of the store are built on it. The messages are opaque bytes, so
+ * the stream can't know where to continue. After a failure it asks its caller for a new request (`resume`), and opens
+ * that at the next node. For a caller with limited rights, `AuthorizedStream` also checks those again before it returns
+ * a message.
+ */
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import type { Slot } from "../../support/slots.ts";
@@ -29,7 +36,7 @@ export interface SubscribeOptions extends SubscribeRequest {
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
   readonly signal?: AbortSignal | undefined;
-  /** The stream releases it at its end. @hidden */
+  /** The stream's place in the isolate's count of open watches. The stream releases it at its end. @hidden */
   readonly slot?: Slot | undefined;
   /** Runs each opening after the first, for a request with many streams. They tend to fail together. @hidden */
   readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;

@@ -1,4 +1,10 @@
-/** Remembers records of the system group for a few seconds, so that a request need not read them. */
+/**
+ * Remembers records of the system group for a few seconds, so that a request need not read them.
+ *
+ * Tokens and users are stored in the system group, and each request with one needs its record. The subclasses
+ * `TokenDirectory`, `TokenNames` and `UserDirectory` say how to read a record. This class keeps it in the isolate,
+ * renews it in the background while it is in use, and also remembers ids that were not found.
+ */
 
 import { mayRememberData } from "../../support/known-data.ts";
 import { isolate } from "../../support/memory.ts";
@@ -30,7 +36,10 @@ interface Known<Value> {
 }
 
 export interface LookupContext extends Pick<Target, "env" | "keepAlive">, Partial<Pick<Target, "timeoutMs">> {
-  /** Only for a request that has just arrived, and counts nowhere else yet. */
+  /**
+   * The URL of a request that has just arrived, and that no route counts towards the isolate's memory yet. It is then
+   * counted while it waits for the record.
+   */
   readonly urlOfNew?: string | undefined;
 }
 
@@ -54,7 +63,10 @@ export abstract class RecordCache<Value> {
   /** About how much memory a record takes. */
   protected abstract bytesOf(value: Value): number;
 
-  /** For records that can be large. */
+  /**
+   * Compares two records, so that a record which was read again can be replaced by the copy in memory. For records that
+   * can be large.
+   */
   protected equal?(one: Value, other: Value): boolean;
 
   /** Undefined for an unknown id. Throws an `ApiError` if the record can't be read. */

@@ -1,4 +1,11 @@
-/** A watch on the store that continues at another node if its node fails. */
+/**
+ * A watch on the store that continues at another node if its node fails.
+ *
+ * `openWatch` subscribes to a node, and `StoreWatch` decodes the messages. The routes and bindings for watches use it,
+ * and so do the waiters for a lock. A `WatchCursor` tracks the point after the last event that was read. When a node
+ * fails, the watch starts again at that revision on another node, and the cursor drops the events that the reader
+ * already has. So none is lost or repeated.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan } from "../../kv/model.ts";
@@ -37,7 +44,7 @@ export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOption
   readonly endsWithNode?: boolean;
   /** Whether the caller only passes the events on, which takes less memory. */
   readonly isPlain?: boolean;
-  /** Whether the caller has a slot of `enterWatch`, for this watch and the steps around it. */
+  /** Whether the caller has already counted this watch with `enterWatch`, together with the steps around it. */
   readonly isCounted?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
@@ -45,7 +52,10 @@ export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOption
 
 const present: WatchPoint = { revision: 0, events: 0 };
 
-/** Counts one watch at a time on these keys. Throws `overloaded` if too many are open. */
+/**
+ * Counts a watch on these keys towards the isolate's memory. The caller may use the result for several watches, one at
+ * a time. Throws `overloaded` if too many are open.
+ */
 export function enterWatch({ access }: Target, { key, rangeEnd, isPlain }: WatchOptions): Slot {
   const bytes = watchBytesFor(isPlain === true ? "plain" : "stateful", key.length + (rangeEnd?.length ?? 0));
   const slot = enterAs(access, isolate.memory().watches, bytes);
@@ -239,9 +249,14 @@ function requestOf(options: WatchOptions, startRevision: number, format: WatchRe
   return options.withIndex ? { ...request, withIndex: true } : request;
 }
 
-/** Larger messages are parts of the history, which each watch reads for itself. */
+/**
+ * The largest message that is decoded once for all watches. Larger ones are parts of the history, which each watch
+ * reads for itself.
+ */
 const maxSharedBytes = 32 * 1024;
-/** Watches of different keys alternate. */
+/**
+ * How many decoded messages are kept. One is not enough, because the messages for watches of different keys alternate.
+ */
 const maxKept = 16;
 
 /** The latest messages, which all watches of this Worker share. */

@@ -3,9 +3,11 @@
 import { isolate } from "../../support/memory.ts";
 
 export const maxOwnStreams = 32;
-/** So many need no share, so no client waits for another. */
+/** This many streams of each client need no share of the isolate's memory, so no client has to wait for another. */
 export const freeStreams = 4;
-/** The connection, the buffer of its reader, and a short message that waits for the client. */
+/**
+ * The memory of one stream: the connection, the buffer of its reader, and a short message that waits for the client.
+ */
 export const streamBytes = 64 * 1024;
 
 export class StreamSlots {

@@ -1,4 +1,13 @@
-/** Distributes the events of one wide watch among many narrow ones in the Worker. */
+/**
+ * Distributes the events of one wide watch among many narrow ones in the Worker.
+ *
+ * An etcd client can open thousands of watches, and a stream from a node for each would cost too much. So `WatchPool`
+ * opens one watch of all keys that the client may read. That is the feed, and the client's watches are its members.
+ *
+ * The feed links the events it receives into one list, and each member takes those of its range at its own pace. To
+ * bound the memory, the feed stops reading when it is too far ahead of its slowest member. It also keeps its latest
+ * events, so that a new member can start slightly in the past.
+ */
 
 import type { WatchEvent } from "../../kv/watch-model.ts";
 import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
@@ -13,10 +22,13 @@ import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
 export const maxLagBytes = 4 * 1024 * 1024;
 /** How much of its latest events a feed keeps, for members that start a moment ago. */
 const maxRecentBytes = 1024 * 1024;
-/** What each of the two is at least. An isolate can have thousands of feeds, one for each permission of each client. */
+/**
+ * When the isolate is short of memory, the two limits above shrink to these. They are small, because an isolate can
+ * have thousands of feeds, one for each permission of each client.
+ */
 const minLagBytes = 32 * 1024;
 const minRecentBytes = 2 * 1024;
-/** An event that a member has taken, until its response is written. */
+/** The memory of a member's copy of an event, from when it takes the event until its response is written. */
 const copyBytes = 320;
 
 /** All members share one list of events, because one event can concern thousands of them. */
@@ -53,7 +65,10 @@ interface Recent {
   readonly bytes: number;
 }
 
-/** Members get whole revisions only. One that would have to wait for a large revision is dismissed. */
+/**
+ * Members get whole revisions only. If a revision is larger than the feed may buffer, a member that waits for its end
+ * is dismissed, and reads it over a stream of its own.
+ */
 export class WatchFeed {
   /** All events up to this revision have been distributed. */
   revision: number;

@@ -1,4 +1,14 @@
-/** Serves any number of watches of one client with a few streams from the nodes. */
+/**
+ * Serves any number of watches of one client with a few streams from the nodes.
+ *
+ * An etcd client multiplexes its watches over one connection, and each such connection has a `WatchPool`. The first few
+ * watches get a stream from a node each. Further ones become members of a feed, which is one wide watch whose events
+ * the Worker distributes (`WatchFeed`). A member that needs older events than its feed has catches up over a stream of
+ * its own, and then joins.
+ *
+ * For a report of progress, the client needs a revision up to which all its watches have received their events. A
+ * search finds the last event that a watch has up to such a revision, and the searches for one revision form a round.
+ */
 
 import { privateShareOf, privatePartOf } from "../../kv/private-keys.ts";
 import type { KeySpan } from "../../kv/model.ts";
@@ -17,7 +27,10 @@ import { type FeedMember, WatchFeed } from "./watch-feed.ts";
 
 /** The interval of progress for the members of a feed. */
 const feedProgressMs = 5000;
-/** A request waits for six calls at once. The platform would queue further ones while their timeouts run. */
+/**
+ * The most streams that are being opened at a time. A request can wait for six calls at once, and the platform would
+ * queue further ones while their timeouts run.
+ */
 const maxOpenings = 5;
 
 /** What the searches of all watches for one revision have in common. */
@@ -51,7 +64,10 @@ interface SharedFeed {
  * events that none of them wants, but a stream costs a call, memory in the Worker, and one of the places at a node.
  */
 export class WatchPool {
-  /** For `SharedWatch` only. Those of members that are behind their feed. They return, unlike `ownSlots`, so one can wait for them. */
+  /**
+   * For `SharedWatch` only. Limits the streams of members that are behind their feed. Unlike `ownSlots`, each is given
+   * back when its member has caught up, so a member can wait for one.
+   */
   readonly catchUpSlots = new StreamSlots();
   private readonly store: StoreClient;
   private readonly signal: AbortSignal;

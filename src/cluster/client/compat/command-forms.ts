@@ -1,4 +1,10 @@
-/** Sends commands again in an earlier form if the nodes do not know origins (since 0.2.0) or lines (since 0.3.0). */
+/**
+ * Sends commands again in an earlier form if the nodes do not know origins (since 0.2.0) or lines (since 0.3.0).
+ *
+ * During a deploy, the Worker can be newer than some nodes, and the store then refuses a new form of command as
+ * `malformed`, without any effect. An origin is the author and the quota that a command of a token carries. A line is a
+ * command of a batch whose order must survive a retry.
+ */
 
 import { decodeCommand } from "../../../kv/command-codec.ts";
 import type { Origin } from "../../../kv/model.ts";

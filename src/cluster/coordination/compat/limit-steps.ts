@@ -1,7 +1,12 @@
 /**
  * Counts a call of a rate limit by transactions in a group whose rules have no command for it.
  *
- * A read decides a refusal, and a bounded increment decides an admission, so concurrent calls do not conflict.
+ * From the format 0.5 on, the store decides a call with one `limit` command. Before that, `LimitCall` uses these steps,
+ * which read the window and then propose an ordinary transaction. A use is a cost that was admitted and still counts.
+ * `src/kv/rate-window.ts` describes the keys.
+ *
+ * If each transaction required that nothing had changed since its read, concurrent calls would keep failing. So a read
+ * decides a refusal, and an increment with an upper bound decides an admission. Concurrent calls then do not conflict.
  */
 
 import { compareBytes, equalBytes } from "../../../bytes/compare.ts";
@@ -44,7 +49,7 @@ import type { NodeAnswer } from "../../client/cluster-client.ts";
 import { isRefusal, outcomeIn } from "../../store/store.ts";
 import { type Counted, fitsInto, type StoredWindow } from "../stored-window.ts";
 
-/** The ways of one call to the store. */
+/** The access to the store that one call of a rate limit has. */
 interface Calls {
   read(): Promise<StoredWindow>;
   /** Proposes a transaction under the idempotency key of the call. */
@@ -85,7 +90,10 @@ export function fingerprintOfLimit(command: LimitCommand): ReturnType<typeof fin
   return fingerprintOf(single(increment(windowKey(command, `/${command.sliding}`), by, 0, command.max)));
 }
 
-/** The store keeps no idempotency key for such a refusal. */
+/**
+ * Whether an increment was refused at its bound. The store keeps no idempotency key for such a refusal, so the next
+ * step can use the same key.
+ */
 function hasMetBound(result: CommandResult | undefined): boolean {
   return isRefusal(result, "number_above_max") || isRefusal(result, "number_below_min");
 }
@@ -113,7 +121,10 @@ function fixedAdmission(command: LimitCommand, { items: [counter], uses, nowMs }
   return when([hasSameLease(key, counter)], [open], [join]);
 }
 
-/** The running total may grow only by what was free at the read, whichever slices the other calls write. */
+/**
+ * Admits a call to a sliding window. Concurrent calls can write different slices, so no bound on a slice would limit
+ * them all. Each therefore also increments a running total, which may grow only by what was free at the read.
+ */
 function slidingAdmission(command: LimitCommand, stored: StoredWindow): TxnOperation {
   const [{ cost, max, windowMs }, { uses, revision, nowMs }] = [command, stored];
   const sliceMs = sliceMsOf(command);

@@ -1,4 +1,14 @@
-/** Asks the nodes of a group once for their leader. */
+/**
+ * Asks the nodes of a group once for their leader.
+ *
+ * `LeaderSearch` runs such a discovery when the isolate knows no leader, or the known one has failed. It calls all
+ * nodes for their status, and ends as soon as the responses settle the question, so that a hanging node delays nothing.
+ * Without a leader, the result says why, and which nodes could start an election.
+ *
+ * The suspect is the node that has just failed this request as leader. A quiescent follower gets no heartbeats, so it
+ * would not notice that its leader has failed. The leader that it names is therefore only hearsay, until that node
+ * responds itself.
+ */
 
 import { isLaterFormat } from "../../../bytes/later-format.ts";
 import type { MemberSpecification, NodeStatus } from "../../../protocol/calls.ts";
@@ -62,10 +72,12 @@ export function askForLeader(
       const fault = attempt.kind === "unreachable" ? attempt.error : status?.paused?.reason;
       if (isLaterFormat(fault) && isVoter(member)) rolledBack += 1;
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
-      // A chosen leader that hangs is awaited only once.
+      // The discovery waits for the node that an operator has chosen as leader, unless that was already in doubt. So if
+      // it hangs, it delays only one discovery.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
-      // A node that was away names a former leader, and no other node would act on a report of that one.
+      // The leader of the latest generation and term counts. A node that was away names a former leader, and no other
+      // node would act on a report of that one.
       if (
         isOther &&
         (named === null || (status.generation - named.by.generation || status.term - named.by.term) >= 0)

@@ -1,4 +1,11 @@
-/** Rates a node by the calls that an isolate has made to it, in functions without a clock or I/O. */
+/**
+ * Rates a node by the calls that an isolate has made to it, in functions without a clock or I/O.
+ *
+ * `GroupView` keeps one `NodeHealth` for each node, and records each call in it. Routing then reads the verdict. A node
+ * is doubted if a call has failed or it is silent, and gets no attempts as leader. It is stranded if it responds, but
+ * has waited in vain for a leader that is healthy. It is slow if its statuses take too long. Reads prefer healthy nodes
+ * to all of these.
+ */
 
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
 export const maxSilenceMs = 400;
@@ -17,9 +24,9 @@ export interface NodeHealth {
   /** When its last prompt response arrived. */
   heardAtMs: number;
   strandedAtMs: number;
-  /** Of its latest statuses. */
+  /** The smoothed round trip of the latest calls for its status. */
   roundTripMs: number | undefined;
-  /** Of its quickest response to any call, which shows its distance best. Infinity if there was none. */
+  /** The time of its quickest response to any call, which shows its distance best. Infinity if there was none. */
   quickestMs: number;
 }
 

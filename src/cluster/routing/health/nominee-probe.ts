@@ -1,4 +1,10 @@
-/** Finds out for a leader whether this isolate reaches the voter that may succeed it. */
+/**
+ * Finds out for a leader whether this isolate reaches the voter that may succeed it.
+ *
+ * Before a leader hands over for the sake of its clients, it names a voter, the nominee, in a response. `NodeClient`
+ * then calls that voter many times in the background, and sends the result to the leader. Without this check, the
+ * leadership could move to a node that the clients reach worse.
+ */
 
 import { internalPath, type MemberSpecification } from "../../../protocol/calls.ts";
 import type { CallBundler } from "../transport/call-bundler.ts";
@@ -8,9 +14,12 @@ import type { NodeCall } from "../transport/node-call.ts";
 const [rounds, probesPerRound] = [10, 3];
 /** More than a round trip around the world. */
 const timeoutMs = 500;
-/** A caller with a poor connection has it to all nodes. Both get 12 probes, with this much time. */
+/**
+ * If the nominee fails a probe, the cause may be this caller's own connection, which would affect all nodes. So the
+ * nominee and the leader are compared: both get 12 probes, with this much time.
+ */
 const [comparedRounds, patientMs] = [4, 2000];
-/** The leader may be asking because most calls to it fail. */
+/** How often the result is sent until it arrives. The leader may be asking because most calls to it fail. */
 const endorsements = 10;
 
 /** Endorses the nominee if it responds to every probe in time, and else tolerates it if the leader is hardly better. */

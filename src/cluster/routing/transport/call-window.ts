@@ -1,21 +1,34 @@
-/** Limits the calls of an isolate that can be in the queue of one node. */
+/**
+ * Limits the calls of an isolate that can be in the queue of one node.
+ *
+ * When a node is slow or hangs, callers time out and retry, and each retry adds to the queue. The three classes here
+ * make them wait in the Worker instead. `CallWindow` bounds the unanswered calls to a node. `FirstCalls` lets only a
+ * few calls go to a leader that has not responded lately. `RetrySlots` gives each request that had to wait its own
+ * retry slot.
+ */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";
 import { isolate, maxOpenRequests } from "../../../support/memory.ts";
 import { ageOf } from "./caller.ts";
 
-/** An object takes about 1,000 requests a second, and the heartbeats of its group wait in the same queue. */
+/**
+ * The most unanswered calls to one node. An object takes about 1,000 requests a second, and the heartbeats of its group
+ * wait in the same queue.
+ */
 export const maxQueuedCalls = 128;
 /** A full window lets one call pass after so long. Its calls may all be lost, or wait for something at the node. */
 const probeMs = 100;
 const callBytes = 8 * 1024;
-/** The calls to a node that gets no further ones count for so long. */
+/** If a node gets no further calls, its unanswered ones stop counting towards the isolate's memory after this time. */
 const countedMs = 10_000;
 const slotMs = 1;
 
 /**
- * A call that its caller has given up stays in the queue of a slow node, so the repetitions of a crowd would fill its memory. A
- * response shows that the node has taken all earlier calls too. So nothing has to be released by a request that the platform has ended.
+ * Counts the calls that a node may not have taken from its queue yet. A call that its caller has given up stays in the
+ * queue of a slow node, so the retries of many callers would fill its memory.
+ *
+ * A response shows that the node has taken all earlier calls too, and so frees their places. No call has to release its
+ * own place, which a request that the platform has ended could not do.
  */
 export class CallWindow {
   /** How many calls have been admitted. */
@@ -49,7 +62,10 @@ export class CallWindow {
   }
 }
 
-/** A node gets so many calls before it has responded. Its status takes one more of the six, and the other nodes need the rest. */
+/**
+ * How many calls a node gets before it has responded. The call for its status takes one more of the request's six, and
+ * the search at the other nodes needs the rest.
+ */
 const maxFirstCalls = 2;
 /** Calls that begin within this time fill one or two bundles. */
 const togetherMs = 5;

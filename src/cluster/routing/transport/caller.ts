@@ -1,4 +1,12 @@
-/** The kinds of callers, which differ in how they share the six open calls that the platform allows a request or an object. */
+/**
+ * The kinds of callers, which differ in how they share the six open calls that the platform allows a request or an
+ * object.
+ *
+ * The platform queues a seventh call until one of the six has ended, and does not report that. To routing, a queued
+ * call looks like a call to a silent node. A request to the HTTP API has its six calls to itself. A Worker that uses a
+ * binding, or a Durable Object, may have them all taken by other work. Routing asks `callerOf` which case it is in.
+ * `BlockedCallers` and `Backlog` keep it from blaming a node for the caller's own queue.
+ */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";
 import { callContext } from "../../../support/observed.ts";
@@ -40,9 +48,12 @@ export function mayBeBlocked(flags: Flags): boolean {
   return sharesCalls && !isNode;
 }
 
-/** The test of another caller throws, which takes 20 µs. One that is still blocked soon is the latest again. */
+/**
+ * The most blocked callers that are remembered. Each is tested with `isPresent`, which catches an exception if the
+ * caller is another one, and that takes 20 µs. A caller that is dropped while it is still blocked is soon added again.
+ */
 const maxBlocked = 3;
-/** Longer than the most patient discovery. */
+/** How long a caller counts as blocked. That is longer than the longest discovery of a leader. */
 const blockedForMs = 6000;
 
 /**
@@ -66,7 +77,10 @@ export class BlockedCallers {
   }
 }
 
-/** The queue moves at least this often. A call that takes no longer shows no queue. */
+/**
+ * While the caller's queue of calls moves, some call is answered at least this often. A call that takes no longer than
+ * this shows no queue.
+ */
 const stepMs = 400;
 
 /**

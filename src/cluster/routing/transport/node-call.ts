@@ -1,4 +1,11 @@
-/** The format of a call from the Worker to one node, and of its result. */
+/**
+ * The format of a call from the Worker to one node, and of its result.
+ *
+ * A `NodeCall` describes one attempt at one node, and `node-fetch.ts` sends it as an HTTP request to the node's object.
+ * Most of its optional fields become headers, and are explained at `internalHeader`. A call does not throw. Its
+ * `CallResult` is the node's answer or refusal, or says that the node was unreachable or that the platform was
+ * overloaded. The functions here derive that from a response or from the error of a stub.
+ */
 
 import type { Position } from "../../base/position.ts";
 import type { Env } from "../../../env.ts";
@@ -49,7 +56,10 @@ export interface GroupStatus {
 }
 
 export type CallResult =
-  /** A large answer has a `share` of the isolate's memory. */
+  /**
+   * The node has served the call. A large answer has a `share` of the isolate's memory. A `nominee` is a voter that may
+   * become the leader, and that the caller is asked to probe.
+   */
   | {
       readonly kind: "answer";
       readonly body: Uint8Array;

@@ -1,4 +1,10 @@
-/** Sends one call to a node's object, and reads the answer within the budget of memory. */
+/**
+ * Sends one call to a node's object, and reads the answer within the budget of memory.
+ *
+ * This is where a call leaves the Worker: `fetchNode` gets the stub and converts the call's fields to headers. Many
+ * large answers at once could exceed the isolate's 128 MB. So a node announces the size of an answer in a header, and
+ * the Worker reads a large body only after it has reserved a share of its memory for it.
+ */
 
 import { hintById, inJurisdiction } from "../../../env.ts";
 import { linesHeader, noResultsHeader } from "../../../protocol/batch.ts";
@@ -126,8 +132,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
 const memoryWaitPart = 0.8;
 
 /**
- * Waits until the isolate has memory for an answer, which its node holds meanwhile. Null if a read has waited in vain. A write
- * has taken effect, so it gets its result all the same.
+ * Waits until the isolate has memory for an answer, which stays at its node meanwhile. Returns null if a read has
+ * waited in vain. A write has taken effect, so it gets its result all the same.
  */
 export async function shareOfAnswer(bytes: number, path: NodeCall["path"], deadline: Deadline): Promise<Share | null> {
   const share = isolate.memory().share("responses");

@@ -1,4 +1,14 @@
-/** Creates a group, also anew after its deletion, and moves it to the wanted nodes. */
+/**
+ * Creates a group, also anew after its deletion, and moves it to the wanted nodes.
+ *
+ * The first group of a name needs little: its nodes create themselves at the first call, and the name is then added to
+ * the directory in the system group. A deleted name is harder, because erased nodes refuse calls, and nodes that have
+ * missed the deletion may still serve the old data. So the directory first records a `Founding`: the numbers with which
+ * the new group begins, and its first nodes, the founders. The new group is the successor of the deleted one, and has a
+ * higher epoch.
+ *
+ * The route `PUT /v1/groups/:group` and restores call this module.
+ */
 
 import { stampOf } from "../../../kv/operations.ts";
 import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../../protocol/calls.ts";
@@ -44,7 +54,8 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     const { founding, creating = false, ...created } = { epoch: 0, ...present };
     const { epoch } = created;
     if (deleted !== null) {
-      // A deletion that follows this call's own decision is the later request.
+      // If this call has already recorded a creation and now finds a deletion, that deletion is the later request, and
+      // stays in force.
       if (!again || hasDecided) throw groupDeleted();
       // A directory that has lost entries may not know of a later group, which a new one would erase.
       const living = Math.max(epoch, (await readLife(cluster, timed())).epoch);
@@ -62,7 +73,8 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
     } else {
       // The nodes of a new group create themselves.
       await cluster.leaderStatus(timed());
-      // Nodes of the former group that are no founders would go on serving the isolates that know them.
+      // A node of the deleted group that is not a founder is not replaced by the new group. Unless it is erased, it
+      // goes on serving the isolates that know it.
       await finishDeletion(cluster, briefly(), directory, entry);
       return await directory.register([group]);
     }
@@ -73,8 +85,9 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
 const formerMs = 1000;
 
 /**
- * Nodes that have missed the deletion must not serve the former group beside the new one. So they may be only a minority of its
- * voters, and they must be founders, which the new group replaces by itself. Nodes that were no longer members take no write.
+ * Continues the deletion, and throws `unavailable` unless the nodes that it has not reached are harmless. They must not
+ * serve the former group beside the new one. So they may be only a minority of its voters. Each must also be a founder,
+ * which the new group replaces by itself, or a node that was no longer a member and so takes no write.
  */
 async function awaitFormerNodes(
   cluster: ClusterClient,
@@ -101,7 +114,8 @@ function successorOf(
   { epoch: lastEpoch, generation = 0, lastIndex = 0, awaitsRepetition }: DeletedGroup,
   members: readonly MemberSpecification[],
 ): GroupEntry["present"] {
-  // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
+  // The numbers are taken from the clock. So none is used twice, even if the directory was lost or no node reported its
+  // numbers.
   const nowMs = Date.now();
   const epoch = Math.max(lastEpoch + 1, generation + 1, Math.floor(nowMs / 1000));
   const reachedMs = Math.floor(lastIndex / numbersPerMs);

@@ -1,8 +1,17 @@
 /**
  * Deletes a group: first in the directory, then at each node that may have its data.
  *
- * Until the deletion reaches a node, also a removed or lost one, it can serve stale reads of the old data. These can reach
- * `API_TOKEN`, patterns, JWT rules and bindings, but never the etcd users of a re-created group or tokens that name it.
+ * `DELETE /v1/groups/:group` calls `deleteGroup`. Nodes can be down and the Worker can end at any moment, so the
+ * decision is first written to the directory, which is the list of groups in the system group. That entry names the
+ * nodes that still have to be erased. A repeated request, or the cron trigger, continues with them.
+ *
+ * A name can be used again. The later group is the successor of the deleted one, and has a higher epoch. A repeated
+ * request must never delete a successor by accident. The record of members is an object beside the nodes. It lists the
+ * nodes that have joined the group, so that the deletion also finds former members.
+ *
+ * Until the deletion reaches a node, also a removed or lost one, it can serve stale reads of the old data. These can
+ * reach `API_TOKEN`, patterns, JWT rules and bindings, but never the etcd users of a re-created group or tokens that
+ * name it.
  */
 
 import { type Env, identifiersIn, systemGroup } from "../../../env.ts";
@@ -17,15 +26,18 @@ import { nameOfWrite } from "../../base/idempotency.ts";
 import { defaultGroup, systemTarget, type Target, within } from "../../access/target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 
-/** Either field keeps a repeated deletion from a successor of its group. */
+/**
+ * Identifies the group that a request means. Suppose that the response to a deletion is lost, another client creates
+ * the group again, and the first client retries. Either field keeps that retry from deleting the new group.
+ */
 export interface Deletion {
   readonly epoch?: number | undefined;
   readonly idempotencyKey?: string | null;
 }
 
 /**
- * Returns the nodes whose data may still exist. A repeated call, and `finishDeletions`, continue with them. If this isolate
- * ends at any point, the deletion is in the directory or has not begun.
+ * Deletes a group, and returns the nodes whose data may still exist. A repeated call, and `finishDeletions`, continue
+ * with them. If this isolate ends at any point, the deletion is in the directory or has not begun.
  */
 export async function deleteGroup(
   cluster: ClusterClient,
@@ -41,7 +53,9 @@ export async function deleteGroup(
     const entry = await directory.find(target.group);
     if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
     const first = await findNodes(cluster, target);
-    // Calls to hanging nodes of the directory may have kept this request from a healthy voter. No repetition corrects the entry.
+    // The entry will name the group's voters only if a majority of them has responded, and no later request corrects
+    // that. In a large group, a healthy voter may have been missed because its call was queued behind calls to hanging
+    // nodes, including those of the directory. So such a group is asked a second time.
     const found =
       first.voters === null && first.members.length > fewMembers ? await findAgain(cluster, target, first) : first;
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
@@ -55,7 +69,9 @@ export async function deleteGroup(
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
       awaitsRepetition: true,
     } as const;
-    // A majority that a recovery has declared lost may be back, while the recovered group is away.
+    // Suppose that a forced recovery has replaced the group. The former majority may be back while the recovered group
+    // is away. The responding nodes then have an earlier generation than the directory, and their list of voters is
+    // outdated.
     const confirmed = found.generation < (entry.present?.generation ?? 0) ? null : found.voters;
     const former = found.epoch === epoch ? confirmed : foundersOf(entry, target);
     const members = found.epoch === epoch && former !== null && { members: found.members };
@@ -65,18 +81,24 @@ export async function deleteGroup(
       .replace(target.group, entry, next, { idempotencyKey })
       .catch(ignoring("idempotency_key_reused", "result_forgotten"));
     if (isDecided === true) return await finishDeletion(cluster, target, directory, next);
-    // The key was used for this group if both requests ran at the same time, and otherwise for a predecessor.
+    // The store already knows the idempotency key. If two attempts of this request ran at the same time, the other one
+    // has deleted this group. If the group is not deleted, the key was used for an earlier group of this name.
     if (isDecided === undefined && (await directory.find(target.group)).deleted === null) {
       throw new ApiError("idempotency_key_reused", "This Idempotency-Key was used to delete an earlier group.");
     }
   }
 }
 
-/** The hanging minorities of two such groups leave a request two of its six calls. */
+/**
+ * A group with up to this many members is asked only once. The platform lets a request have six calls open, and queues
+ * further ones. If a minority of five nodes hangs both in this group and in the system group, four calls are stuck, and
+ * two remain for the healthy nodes. With more members, the hanging nodes can take all six.
+ */
 const fewMembers = 5;
 
 type FoundNodes = Awaited<ReturnType<typeof findNodes>>;
 
+/** Asks the nodes a second time. Uses the new result only if it confirms the voters and is not older than the first. */
 async function findAgain(cluster: ClusterClient, target: Target, first: FoundNodes): Promise<FoundNodes> {
   const again = await findNodes(cluster, target);
   const isBetter = again.voters !== null && again.generation === first.generation && again.index >= first.index;
@@ -94,7 +116,10 @@ function ofSuccessor(epoch: number): ApiError {
   return new ApiError("not_confirmed", `${cause} ${advice}`, { facts: { epoch } });
 }
 
-/** Call it before a response reports the deletion as complete. A later deletion is then meant for the successor. */
+/**
+ * Records that the client of a deletion has no reason to repeat it. Call it before a response reports the deletion as
+ * complete. A later request without an epoch is then taken as meant for the successor.
+ */
 export async function closeDeletion(
   cluster: ClusterClient,
   { env, group, timeoutMs, keepAlive }: Target,
@@ -124,9 +149,12 @@ export async function finishDeletions(env: Env): Promise<void> {
   }
 }
 
-/** For the nodes of one group. */
+/** How long `finishDeletions` waits for the nodes of one group. */
 const finishTimeoutMs = 5000;
-/** Nodes that are lost for good must not hold up a cron trigger for its 15 minutes. */
+/**
+ * The most groups that one call of `finishDeletions` handles. Nodes that are lost for good cost their timeout each
+ * time, and must not use up the 15 minutes of a cron trigger.
+ */
 const maxFinished = 100;
 
 /** Deletes the data of the nodes that a deletion has not reached yet. Returns those that do not respond. */
@@ -153,8 +181,9 @@ export async function finishDeletion(
   };
   const missed = async (nodes: readonly string[]): Promise<string[]> => (await Promise.all(nodes.map(tell))).flat();
   const known = unfinished.nodes.filter((id) => id !== memberRecord.node);
-  // The record names nodes that the first call has not seen, so it is read each time and deleted last. The nodes of a new group
-  // of the same name keep their data, and that group uses the record.
+  // The record of members can name nodes that the first attempt has not seen. So each attempt reads it, and it is
+  // deleted last. If a new group of the same name exists, its nodes keep their data, and the record stays because that
+  // group uses it.
   const [unreached, recorded] = await Promise.all([missed(known), readRecord(cluster, target)]);
   const remaining = [...unreached, ...(await missed(recorded ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
@@ -163,7 +192,7 @@ export async function finishDeletion(
   if (!keepsRecord && hasJoined) await deleteRegionalRecords(cluster, target, request);
   const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
   const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...latest, nodes } };
-  // If the entry has changed since, another call knows as much.
+  // If this write fails because the entry has changed since it was read, another call has made the same progress.
   const hasChanged = latest !== unfinished || nodes.join() !== unfinished.nodes.join();
   if (hasChanged) await directory.replace(target.group, entry, next);
   return remaining;
@@ -174,7 +203,10 @@ type Unfinished = NonNullable<GroupEntry["unfinished"]>;
 /** The members that a node knew when it was deleted. A joint configuration has no `voters`. Releases before 0.3.0 report nothing. */
 type LastMembers = Required<Pick<Unfinished, "index" | "members">> & Pick<Unfinished, "voters">;
 
-/** A group can move until the deletion reaches it. Only a majority of its last voters ends it. */
+/**
+ * Updates a deletion with the members that an erased node has reported. A group can change its members until the
+ * deletion reaches it, and it only ends when a majority of its last voters is erased.
+ */
 function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastMembers): Unfinished {
   return {
     ...unfinished,
@@ -184,7 +216,10 @@ function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastM
   };
 }
 
-/** No deletion waits for a lost region. A record that it misses has only the names of deleted nodes. */
+/**
+ * Deletes the records of members in the regions, and ignores those that do not respond. A deletion need not wait for a
+ * lost region, because a record that it misses has only the names of deleted nodes.
+ */
 export async function deleteRegionalRecords(
   cluster: ClusterClient,
   target: Target,
@@ -262,7 +297,11 @@ function isWitness({ standing, groupId, log }: NodeStatus): boolean {
 /** How long a recovery waits for the directory, which may be lost as well. */
 const maxLookupMs = 2000;
 
-/** Lets a later deletion wait for the recovered group. The recovery counts even if the directory does not respond. */
+/**
+ * Stores the generation of a forced recovery in the directory, so that a later deletion waits for the recovered group
+ * and not for the former majority. Errors are ignored, because the recovery counts even if the directory does not
+ * respond.
+ */
 export async function recordRecovery(cluster: ClusterClient, target: Target, generation: number): Promise<void> {
   if (target.group === defaultGroup || target.group === systemGroup) return;
   const directory = new GroupDirectory(cluster, within(target, maxLookupMs));
@@ -275,7 +314,10 @@ export async function recordRecovery(cluster: ClusterClient, target: Target, gen
     .catch(() => undefined);
 }
 
-/** Throws `group_deleted` for a node that has missed the deletion of its group, which would still erase it. */
+/**
+ * Throws `group_deleted` if the node has missed the deletion of its group. Such a node must not be recovered, because
+ * the deletion would still erase it.
+ */
 export async function refuseDeletedNode(cluster: ClusterClient, target: Target, node: string): Promise<void> {
   if (target.group === defaultGroup || target.group === systemGroup) return;
   const brief = within(target, maxLookupMs);

@@ -1,6 +1,11 @@
 /**
  * The directory of groups, in the system group: which names are in use, and which groups were deleted.
  *
+ * The platform can't list Durable Objects, so this is the only list of a deployment's groups. Backups, health checks
+ * and the routes for groups read it. Each name has up to three keys below `groups/`, one in each of the folders
+ * `present`, `deleted` and `unfinished`. The epoch is a number that tells a group from the deleted groups that had the
+ * same name.
+ *
  * An entry changes only from the state that was read, so two calls never undo each other. A name never leaves the
  * directory, so one node can prove that a group was created. Only the absence of a name needs a majority.
  */
@@ -28,13 +33,15 @@ export interface GroupEntry {
   readonly present: {
     /** Missing: 0. */
     readonly epoch?: number;
-    /** That of the deleted group whose name it has taken. Missing if there was none, or if that is unknown. */
+    /** The epoch of the deleted group whose name it has taken. Missing if there was none, or if that is unknown. */
     readonly formerEpoch?: number;
-    /** That of its last forced recovery. Missing if there was none, or if the directory was unavailable then. */
+    /**
+     * The generation of its last forced recovery. Missing if there was none, or if the directory was unavailable then.
+     */
     readonly generation?: number;
     /** See `DeletedGroup`. */
     readonly awaitsRepetition?: true;
-    /** While the group is created anew after a deletion. */
+    /** The first nodes and numbers of the group. Present only while the group is created anew after a deletion. */
     readonly founding?: Founding;
     /** In place of `founding`, if 0.2.0 has begun that creation. */
     readonly creating?: true;
@@ -130,7 +137,8 @@ export class GroupDirectory {
     });
     // A new group of the same name must not have the users of the deleted one.
     if (after.present === null) success.push(deleteOperation(oneKey(usersKey(group))));
-    // If a repeated attempt returned false, the caller would begin again, and might delete a new group of the same name.
+    // The transaction has an idempotency key, so that a repeated attempt returns the first result. If it returned false
+    // instead, the caller would begin again, and might delete a new group of the same name.
     const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, once);
     return txn.succeeded;
   }
@@ -161,7 +169,11 @@ export class GroupDirectory {
     await this.store.txn({ kind: "txn", compares: [], success, failure: [] }, { harmless: true });
   }
 
-  /** A directory that was lost can lack a successor. The responses of a first group that was never recovered have generation 0. */
+  /**
+   * Returns the epoch of the group that runs under this name. It is usually 0, but after a loss of the directory a
+   * group that was created again can be missing too. The nodes need no call if their responses have generation 0,
+   * because only a first group that was never recovered has that.
+   */
   private async runningEpoch(group: string): Promise<number> {
     const { cluster, target } = this.store;
     if ((cluster.lastPosition(group)?.generation ?? 0) === 0) return 0;

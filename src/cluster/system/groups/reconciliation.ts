@@ -1,4 +1,11 @@
-/** Brings the directory up to an entry from a backup, as far as the nodes of the group agree. */
+/**
+ * Brings the directory up to an entry from a backup, as far as the nodes of the group agree.
+ *
+ * A backup of the system group has the directory of groups as it was then. Since that time a group may have been
+ * deleted or created again, and an entry that is wrong about that could erase its data. So a restore does not copy the
+ * entries. It advances each one only to a later stage (`stageOf`), and only after it has asked the group's nodes which
+ * epoch they run.
+ */
 
 import { epochOf } from "../../../protocol/membership.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";

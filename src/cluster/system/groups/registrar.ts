@@ -1,4 +1,10 @@
-/** Adds groups to the directory after their first use by this isolate. */
+/**
+ * Adds groups to the directory after their first use by this isolate.
+ *
+ * Unless the deployment forbids it, the first call to a name creates its group, without the directory in the system
+ * group. Backups and health checks find groups only there. So the API and the bindings report each group that has
+ * responded, and it is registered in the background.
+ */
 
 import { BoundedMap } from "../../../support/bounded-map.ts";
 import { callBucket, ignoringLock, listBucket, putText } from "../../base/bucket.ts";

@@ -1,4 +1,12 @@
-/** Deletes a group that no directory lists, such as a replicated object or a group of a user's state machine, and creates it again. */
+/**
+ * Deletes a group that no directory lists, such as a replicated object or a group of a user's state machine, and
+ * creates it again.
+ *
+ * For a group of the store, the directory records a deletion before any node is erased. Here the nodes themselves are
+ * the only record: an erased node keeps the epoch of its deletion, and refuses calls with it. A creation reads that
+ * number, and starts the new group with the next one. The order of the steps must ensure that silent nodes can't keep
+ * running the old group beside the new one.
+ */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord } from "../../../protocol/membership.ts";
@@ -13,8 +21,9 @@ import { deleteRegionalRecords, findNodes, readRecord } from "./deletion.ts";
 const silenceMs = 5000;
 
 /**
- * Deleted nodes do not remember the members. So this keeps a rule on which `createUnlisted` relies: when any node is erased, no other one
- * is a majority by itself.
+ * Erases all nodes of the group. An erased node does not remember the members, so `createUnlisted` can't find out later
+ * which nodes were voters. It relies on a rule that this function keeps: once any node is erased, no other node is a
+ * majority by itself.
  */
 export async function eraseUnlisted(cluster: ClusterClient, target: Target): Promise<void> {
   const found = await findNodes(cluster, target);

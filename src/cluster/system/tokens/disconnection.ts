@@ -1,4 +1,9 @@
-/** Ends the open connections of a token at the nodes that serve them. */
+/**
+ * Ends the open connections of a token at the nodes that serve them.
+ *
+ * A node serves a WebSocket without the Worker, so it does not notice that a token was changed or deleted. The routes
+ * for tokens therefore call every node of every group that the token could use.
+ */
 
 import { internalPath } from "../../../protocol/calls.ts";
 import { mapInLanes } from "../../../support/lanes.ts";

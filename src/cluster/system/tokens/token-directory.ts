@@ -1,4 +1,9 @@
-/** Authorizes tokens by their records. */
+/**
+ * Authorizes tokens by their records.
+ *
+ * The API and the bindings pass a token's id and secret, and get its `Access`. The record comes from the system group,
+ * and is cached for a few seconds. The result can renew itself, so a long request notices that its token was revoked.
+ */
 
 import type { Access } from "../../access/access.ts";
 import { ApiError } from "../../base/errors.ts";

@@ -1,4 +1,13 @@
-/** Stores the records of tokens in the system group. */
+/**
+ * Stores the records of tokens in the system group.
+ *
+ * Each token is one key below `tokens/`, with its rights and the digests of its secrets as JSON. The routes for tokens
+ * change the records, and `TokenDirectory` reads them to authorize requests.
+ *
+ * A group's name can be used again after its deletion, and an old token must not open the new group. So a deletion
+ * removes the name from the tokens. A token also stores the epoch of each such group, which is the number that tells it
+ * from the deleted groups of that name.
+ */
 
 import { isIdentifier } from "../../../env.ts";
 import { encodeJson, isObject, parseJson } from "../../../protocol/json.ts";
@@ -43,11 +52,11 @@ export interface TokenRecord {
   readonly groups: readonly string[];
   /** The names that were removed from `groups`, because their groups were deleted. */
   readonly deletedGroups?: readonly string[];
-  /** See `Access`. */
+  /** For names that an earlier group had: the first epoch that the token may read. */
   readonly epochs?: readonly (readonly [group: string, epoch: number])[];
   /** Empty for all keys. */
   readonly prefixes: readonly string[];
-  /** See `Access`. The most recently removed first. */
+  /** The prefixes that the token had before, the most recently removed first. See `Access.formerPrefixes`. */
   readonly formerPrefixes?: readonly string[];
   readonly expiresAtMs: number | null;
   readonly quotas: Quotas;
@@ -81,7 +90,10 @@ export interface StoredToken {
 
 interface Found extends StoredToken {
   readonly revision: number;
-  /** The groups in which it may have connections: those of an earlier record are not known. */
+  /**
+   * The groups in which the token may have open connections. If its record has ever changed, the earlier groups are
+   * unknown, so this is `*`.
+   */
   readonly reach: readonly string[];
 }
 
@@ -134,7 +146,10 @@ export class TokenStore {
     return { tokens, next, position };
   }
 
-  /** A repetition must not bring back a token that was deleted in between. */
+  /**
+   * Stores a new token. The write has an idempotency key, because a repeated attempt must not bring back a token that
+   * was deleted in between.
+   */
   async create(id: string, record: TokenRecord): Promise<Position> {
     const put = putOperation({ key: keyOf(id), value: encodeJson(await this.withEpochs(record, [])) });
     const txn = conditional(put, [keyHas(keyOf(id), "create", 0)], keyOf(id));

@@ -1,4 +1,10 @@
-/** Authorizes the users of etcd's API by the records of their groups. */
+/**
+ * Authorizes the users of etcd's API by the records of their groups.
+ *
+ * All users and roles of a group are one record in the system group, which the isolate caches for a few seconds.
+ * `authenticate` checks a password and returns a token. `authorize` checks that token for each later call, and converts
+ * the user's roles to an `Access`.
+ */
 
 import type { Access } from "../../access/access.ts";
 import { ApiError } from "../../base/errors.ts";
@@ -14,7 +20,7 @@ import { findUsers } from "./user-store.ts";
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
-/** For the rights of recent callers. Open requests count theirs. */
+/** The most memory for the cached rights of recent callers. An open request counts the rights that it uses itself. */
 const maxRightsBytes = 4 * 1024 * 1024;
 
 /** With the epoch of their group. */

@@ -43,11 +43,14 @@ export async function pageOfUsers(
 
 /** A record is in memory this many times while it changes: as bytes and parsed, before and after, and as a command. */
 const editCopies = 8;
-/** Of the changes that compete for a record, one succeeds in each round. So even small ones must take turns. */
+/**
+ * The least memory that a change reserves. Of the changes that compete for a record, only one succeeds in each round.
+ * So the budget must limit how many run at a time, even if they are small.
+ */
 const minEditBytes = 256 * 1024;
 const maxEditMs = 30_000;
 
-/** Does nothing if `edit` returns what it was given. Throws `overloaded` if other changes keep it from its turn. */
+/** Does nothing if `edit` returns what it was given. Throws `overloaded` if other changes delay it for too long. */
 export async function editUsers(
   store: StoreClient,
   group: string,
