@@ -1,4 +1,10 @@
-/** Encodes the parts that the binary records of the key-value store share: fields, items, operations and transactions. */
+/**
+ * Encodes the parts that the binary records of the key-value store share: fields, items, operations and transactions.
+ *
+ * The codecs of commands, results, queries and watches are built from these functions. Each `write…` has a `read…` that
+ * validates the limits of the store. Commands stay in the log, and nodes of different releases read the same bytes, so
+ * an existing encoding must never change.
+ */
 
 import { lazyList } from "../bytes/lazy-list.ts";
 import { ByteReader, type ByteWriter, MalformedError } from "../bytes/records.ts";

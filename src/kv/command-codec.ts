@@ -1,4 +1,11 @@
-/** Encodes commands for the log. */
+/**
+ * Encodes commands for the log.
+ *
+ * The Worker encodes a command, and every node decodes it when it applies the entry. A command begins with the version
+ * of the format, and a byte with its kind and four flags. The flags announce optional fields: the origin (author and
+ * quota), an idempotency key, a limit for the result, and the mark of a line, which is a command of a batch. The body
+ * follows. Old logs must stay readable, so new kinds are only appended.
+ */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";
 import { commandIdBytes } from "../state-machine.ts";
@@ -62,7 +69,7 @@ const hasOrigin = 32;
 const isLineFlag = 16;
 /** The format's version and the kind, which begin each command. */
 const headBytes = 2;
-/** A batch has no more lines. */
+/** The most idempotency keys of later lines that a command may list. No batch has more lines than this. */
 const maxLaterKeys = 1000;
 
 /** The size of a command without its operations and texts, at most. */

@@ -1,4 +1,10 @@
-/** Finds and renames the private keys that belong to a prefix, its companions. */
+/**
+ * Finds and renames the private keys that belong to a prefix, its companions.
+ *
+ * The client keeps some data of its own below `_raft/`, such as the results of `once` and the counts of rate limits.
+ * Their keys begin with a name that the application has chosen. If `shop/` is backed up, copied or moved, the private
+ * keys of all names that begin with `shop/` must go with it.
+ */
 
 import { concatenate } from "../bytes/records.ts";
 import { maxKeyBytes } from "./limits.ts";

@@ -1,4 +1,10 @@
-/** Creates spans of keys, and operations with defaults. */
+/**
+ * Creates spans of keys, and operations with defaults.
+ *
+ * These helpers build the types of `model.ts`, so that a caller names only the fields that matter to it. A span is one
+ * key or a range of keys, as in etcd. The later functions inspect a transaction, for example to find out whether it
+ * only reads.
+ */
 
 import { maxValueBytes } from "./limits.ts";
 import {

@@ -1,4 +1,11 @@
-/** The table of the store's own keys below `_raft/`, which rights, lists, watches, restores and copies ask. */
+/**
+ * The table of the store's own keys below `_raft/`, which rights, lists, watches, restores and copies ask.
+ *
+ * The client builds `once`, transactions, rate limits and permits from ordinary keys below `_raft/`. These private keys
+ * can't all be treated like an application's data. For example, a restore must bring back the result of a `once`, but
+ * not the claim of a call that was running during the backup. So each kind has one row here, which says which callers
+ * may use it, whether lists show it, and which restores write or delete it.
+ */
 
 import { type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./key-text.ts";
 
@@ -26,11 +33,17 @@ export interface PrivateRules {
 }
 
 const usual = { access: "name", shown: "always", carried: "prefix", rolledBack: "prefix", isCompared: true } as const;
-/** It belongs to a running call, which only its own group knows. An old one would displace the outcome of that call. */
+/**
+ * The rules of a key that belongs to a running call, which only its own group knows. A restored one would displace the
+ * outcome of that call, so it is never carried.
+ */
 const running = { ...usual, carried: "never", rolledBack: "never" } as const;
 
 export const privateKinds = {
-  /** Reserves a contested key for a transaction or update. A transaction would otherwise list its own turn. */
+  /**
+   * A priority key, which reserves a contested key for a transaction or update. Ordinary lists leave it out, because a
+   * transaction would otherwise list its own priority key.
+   */
   turn: { ...running, shown: "below" },
   /** The key of `once` while its work runs. */
   claim: running,

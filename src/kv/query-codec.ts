@@ -1,4 +1,11 @@
-/** Encodes queries and their answers. */
+/**
+ * Encodes queries and their answers.
+ *
+ * The Worker encodes a query, a node decodes it and encodes the answer, and the Worker decodes that. `query-model.ts`
+ * explains the fields. Each record begins with the version of the format, and a byte with its position in `kinds` or
+ * `statuses`. During a deploy the two sides can run different releases, so those lists only grow at their ends. A node
+ * refuses a kind that it does not know as `malformed`.
+ */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";
 import {
@@ -205,7 +212,6 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
   }
 }
 
-/** The end of all keys is longer than any key. */
 function writeRead(writer: ByteWriter, { txn, revision }: ReadsQuery["reads"][number]): void {
   writeTxn(writeInteger(writer, revision), txn);
 }

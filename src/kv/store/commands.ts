@@ -1,4 +1,14 @@
-/** Executes commands, and completes their results. */
+/**
+ * Executes commands, and completes their results.
+ *
+ * `KeyValueMachine` decodes a committed command, checks its idempotency key, and passes its body to `Commands`. The
+ * effect must be the same on every node, so it depends only on the stored state, and on the time and the rules that the
+ * entry names. A transaction is first planned without writing, which also lets the leader predict its result before it
+ * applies it.
+ *
+ * A result can have very many items. The command then only finds their rows, and `LateResults` reads them in steps
+ * afterwards, on the node whose caller waits.
+ */
 
 import type { LateSteps } from "../../state-machine.ts";
 import { maxLeases, waiterMarginMs } from "../limits.ts";
@@ -406,7 +416,7 @@ export class LateResults {
     return Object.assign(this.steps(late), { heldBytes });
   }
 
-  /** Called before a compaction deletes rows. Reads what it may delete. */
+  /** Called before a compaction deletes rows. Completes the open results whose rows it may delete. */
   hold(): void {
     for (const { result, unread } of this.open) {
       if (result.revision < this.meta.compactRevision) readAll(unread);

@@ -1,10 +1,19 @@
-/** Measures what keys take: of a quota, of the disk, and of a response. */
+/**
+ * Measures what keys take: of a quota, of the disk, and of a response.
+ *
+ * The usage of a key, which a quota counts, is the size of its name and its value. Its content type and metadata, the
+ * details, count only if they are unusually long. `tableRowBytes` and `indexRowBytes` estimate the disk space of a row
+ * for a leader whose store is nearly full. `AnswerBudget` limits a response.
+ */
 
 import { utf8Bytes } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Content } from "./mvcc/key-state.ts";
 
-/** Usual types take less. So an index of the others has few rows, and most writes add none to it. */
+/**
+ * The content type and the metadata of a key are free of its quota up to this size. Usual ones take less, so the index
+ * of the larger ones has few rows, and most writes add none to it.
+ */
 export const maxFreeBytes = 64;
 
 const detailBytes = "octet_length(content_type) + octet_length(metadata)";

@@ -28,7 +28,10 @@ export class Pace {
   /** The bytes of values so far. */
   readBytes = 0;
   private readonly stepWork: number;
-  /** The first step is short, so that reads which have to wait for others hold little until then. */
+  /**
+   * The work that this step may still do. The first step is short, so that reads which have to wait for others retain
+   * little memory until then.
+   */
   private left: number;
 
   /** @param stepWork the work of a step, in scanned keys */

@@ -1,4 +1,10 @@
-/** Predicts the results of puts that follow each other, before the first of them is applied. */
+/**
+ * Predicts the results of puts that follow each other, before the first of them is applied.
+ *
+ * A node writes fewer rows if it applies several commands together. So the leader may leave committed puts unapplied
+ * for a moment, and send their callers predicted results. The result of such a put depends on the unapplied ones before
+ * it, which the tables don't show yet. `KeyValueMachine.predictAfter` asks this class for it.
+ */
 
 import type { CommittedCommand } from "../../state-machine.ts";
 import { type Command, noLease, type PutOperation, type Revisions, type TxnOperation } from "../model.ts";

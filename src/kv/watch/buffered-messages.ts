@@ -1,4 +1,10 @@
-/** Keeps messages about changes that are not stored yet, within the memory of the isolate. */
+/**
+ * Keeps messages about changes that are not stored yet, within the memory of the isolate.
+ *
+ * Watches normally read new changes from the history after they are stored. A compaction in the same turn could delete
+ * those rows first. So `WatchHub` then encodes the messages before the compaction, and buffers them here until it may
+ * send them.
+ */
 
 import { isolate, smallBytes } from "../../support/memory.ts";
 import type { Watcher } from "./watcher.ts";

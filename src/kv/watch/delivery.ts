@@ -1,4 +1,13 @@
-/** Delivers events to watches: new ones to all live watches together, and missed ones to each watch by itself. */
+/**
+ * Delivers events to watches: new ones to all live watches together, and missed ones to each watch by itself.
+ *
+ * `WatchHub` calls it after commands were applied. A live watch has received everything so far. `sendLive` reads the
+ * new rows of the history once, and encodes each message once for all watches with the same request. A watch whose
+ * reader is too slow falls behind, and keeps only its position in the history. `sendBacklog` later reads from there.
+ *
+ * An extent is the newest revision and row at some moment. If the node has too much to send at once, it defers some
+ * watches: they fall behind although their readers are ready.
+ */
 
 import type { WatchRequest } from "../watch-model.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
@@ -22,7 +31,10 @@ export interface WatcherGroup {
 export class WatcherGroups {
   private readonly all = new Map<string, WatcherGroup>();
   private readonly ofKeys = new Map<KeyText, Set<WatcherGroup>>();
-  /** Apart, because a range that is found in vain counts towards no budget. */
+  /**
+   * The groups that watch ranges, in one tree for puts and one for deletes. In a common tree, a change would also find
+   * the groups that filter it out, and no budget would count that work.
+   */
   private readonly ofRanges = { puts: new RangeTree<WatcherGroup>(), deletes: new RangeTree<WatcherGroup>() };
 
   get isEmpty(): boolean {

@@ -1,4 +1,10 @@
-/** Converts changes of keys to the events of a watch, in messages of limited size. */
+/**
+ * Converts changes of keys to the events of a watch, in messages of limited size.
+ *
+ * A change is a row of the history, without its value. `delivery.ts` selects those that a watch wants, and
+ * `eventMessages` reads their values and groups them into messages. A message normally ends with a whole revision. If a
+ * revision is too large, or the watch allows it, the revision is split, and each message but the last is a fragment.
+ */
 
 import { type Item, noLease } from "../model.ts";
 import type { WatchEvent, WatchMessage, WatchRequest } from "../watch-model.ts";

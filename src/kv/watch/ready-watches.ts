@@ -1,4 +1,10 @@
-/** Collects watches that can continue at once, so that thousands of them need few events. */
+/**
+ * Collects watches that can continue at once, so that thousands of them need few events.
+ *
+ * A watch that is behind continues when its connection reports room, in an event of its own. If thousands of readers
+ * have taken everything, each would cause such an event. So only one of them, the sender, asks its connection, and that
+ * event continues as many watches as its budget allows.
+ */
 
 import type { Watcher } from "./watcher.ts";
 

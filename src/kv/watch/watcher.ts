@@ -9,7 +9,10 @@ import type { HistoryPosition } from "./history-position.ts";
 export type Progress =
   /** It has received everything that is published. */
   | { readonly kind: "live" }
-  /** It receives events from the history, from this position on. A deferred one was live, and waits for its first turn. */
+  /**
+   * It receives events from the history, from this position on. A deferred one was live until the node had too much to
+   * send at once, and has not been continued since.
+   */
   | { readonly kind: "behind"; readonly position: HistoryPosition; readonly isDeferred?: boolean }
   /** It starts at a future revision, after this many of its rows. */
   | { readonly kind: "waiting"; readonly revision: number; readonly rows: number }

@@ -1,4 +1,13 @@
-/** Detects repeated commands by their idempotency keys. */
+/**
+ * Detects repeated commands by their idempotency keys.
+ *
+ * `KeyValueMachine` calls `findAnswer` before it executes a command, and `insert` afterwards. A command with a known
+ * key gets the stored result instead. If it belongs to a client's session, its key is stored with that session. Other
+ * keys are in the table of the group, a ring in which each new key replaces the oldest.
+ *
+ * A line is one command of a sequence that a client may repeat as a whole, such as a batch. A line must never run after
+ * the later lines of its sequence, so the store remembers it even if it had no effect.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import { idempotencyRings } from "../../limits.ts";
@@ -39,9 +48,9 @@ const unknownStatement = `SELECT json_group_array(e.key) AS found FROM json_each
 
 /**
  * The Worker repeats a command if the response was lost, so a key must outlive every repetition. When space runs out,
- * the store first deletes results. Only many later keys replace a key, and never while its command may still be
- * repeated: then the store refuses new commands, and the leader holds new lines back. Keys that a session deletes move to the
- * table of the group.
+ * the store first deletes results, and keeps their keys. Only many later keys replace a key, and never while its
+ * command may still be repeated. If the ring is full of such recent keys, the store refuses new commands, and the
+ * leader delays new lines. Keys that a session deletes move to the table of the group.
  */
 export class Deduplicator {
   private readonly sessions: Sessions;
@@ -50,7 +59,7 @@ export class Deduplicator {
   private readonly tableWithoutRuns: IdempotencyTable;
   private readonly runs: KeyRuns;
   private readonly sql: Sql;
-  /** Commands of the present batch whose keys have no row of their own. */
+  /** The commands of the present call of `apply` whose keys `readMany` has found in no row. */
   private unknown = new Set<string>();
 
   constructor(sql: Sql, meta: Meta, sessions: Sessions, limits: Pick<IdempotencyLimits, "commands" | "bytes">) {
@@ -91,7 +100,11 @@ export class Deduplicator {
     return this.findEarlier(idempotency, timeMs, rules) === undefined && this.table.hasCapacityAfter(count, timeMs);
   }
 
-  /** Whether a line that is proposed now replaces no key that may still be repeated, after the commands on their way. */
+  /**
+   * Whether the leader may propose a line now. The store never refuses a line for lack of capacity. So the leader must
+   * know beforehand that it will replace no key which may still be repeated, even after the commands that are on their
+   * way.
+   */
   takesLines(timeMs: number): boolean {
     return this.table.hasCapacity(timeMs, fadingShare);
   }

@@ -1,4 +1,11 @@
-/** Stores the idempotency keys of commands outside sessions, with their results. */
+/**
+ * Stores the idempotency keys of commands outside sessions, with their results.
+ *
+ * The table `kv_remembered` is a ring of numbered slots. Each row has a key, a fingerprint of its request, and its
+ * result. `Deduplicator` looks keys up and inserts them. When the results take too many bytes, the oldest are emptied
+ * while their keys stay, so a late repetition still takes no effect. Successive numbered keys of one client can share a
+ * row, which is called a run (`KeyRuns`).
+ */
 
 import { AppendedRows } from "../../../sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../../state-machine.ts";
@@ -25,7 +32,10 @@ interface OldestRow extends SqlRow {
 const rowBytes = 150;
 /** How much one command trims, so that no turn takes long: no further row after so many bytes of results. */
 const trimLimits = { rows: 1024, bytes: 4 * 1024 * 1024 } as const;
-/** The part of the ring that other writes may replace while one request runs. */
+/**
+ * The part of the ring that other writes may replace while one request runs. A key in the oldest part of this size is
+ * fading: it is known now, but may be gone when the request's next command is applied.
+ */
 export const fadingShare = 0.1;
 
 const emptyResults = "UPDATE kv_remembered SET result = x'' WHERE length(result) > 0 AND";
@@ -40,7 +50,7 @@ export type EarlierResult = Uint8Array | "reused" | undefined;
 /** Replaces a deleted result. No real result is empty. */
 export const deletedResult = new Uint8Array(0);
 
-/** Stored with a key whose command is not known any more. */
+/** The fingerprint of a key whose command is not known any more. It matches any request. */
 export const anyFingerprint = new Uint8Array(0);
 
 export interface IdempotencyLimits {

@@ -1,4 +1,11 @@
-/** Stores the successive idempotency keys of a client in one row of the ring. */
+/**
+ * Stores the successive idempotency keys of a client in one row of the ring.
+ *
+ * The ring is the table `kv_remembered`, in which each new idempotency key takes the slot of the oldest. Rows that are
+ * written are billed, and a row for each key adds to the cost of every write. But the client numbers its keys, as in
+ * `…-1`, `…-2`. So up to 32 such keys with short results share one row, a run. It has a receipt for each key: its time,
+ * fingerprint and result. `IdempotencyTable` uses runs from `runRules` on.
+ */
 
 import { ByteReader, ByteWriter, concatenate } from "../../../bytes/records.ts";
 import type { Sql } from "../../../state-machine.ts";
@@ -24,14 +31,23 @@ interface Run {
   readonly receipts: Uint8Array;
 }
 
-/** These numbers are rules of the replicated state. A run of plain puts fits into a page. */
+/**
+ * The most keys in a run. With this many plain puts, it fits into a page of the database. This number and the next two
+ * are rules of the replicated state.
+ */
 const keysPerRun = 32;
-/** These results stay as long as their keys, outside the limit for the bytes of results. */
+/** The largest result in a run. Such results stay as long as their keys, outside the limit for the bytes of results. */
 const maxResultBytes = 128;
-/** A row lags its newest key by at most this part of the ring, which is well below `fadingShare`. */
+/**
+ * A run moves to the slot of its newest key when its row is more than this part of the ring behind that key. That is
+ * well below `fadingShare`.
+ */
 const maxLagShare = 1 / 20;
 
-/** 0.3.0 would miss the keys in runs, and repeat their writes. */
+/**
+ * Raises the version of the tables with the first run, so that 0.3.0 refuses to open them. It would miss the keys in
+ * runs, and repeat their writes.
+ */
 const raiseVersion = `UPDATE kv_meta SET schema_version = schema_version + ${runsVersion}
   WHERE (schema_version - ${schemaVersion}) & ${runsVersion} = 0`;
 

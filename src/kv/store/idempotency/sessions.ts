@@ -1,4 +1,11 @@
-/** Stores client sessions and the results of their commands. */
+/**
+ * Stores client sessions and the results of their commands.
+ *
+ * The idempotency keys of ordinary commands share one ring, in which busy clients displace the results of others. A
+ * client can instead open a session with a time to live, and name it in its commands. The session keeps the keys and
+ * results of its own latest commands, and ends when it has not been used for that time. `Deduplicator` looks them up.
+ * The sequence of a command is a number that orders it within its session.
+ */
 
 import { AppendedRows } from "../../../sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../../state-machine.ts";
@@ -27,12 +34,15 @@ interface Session {
   stored: StoredCommands | null;
 }
 
-/** The number of a session's old commands, and the bytes of their results. */
+/**
+ * What a session keeps of commands that are too old for the Worker to repeat: their number, and the bytes of their
+ * results. A full store may delete those.
+ */
 export interface SettledSession {
   readonly id: string;
   readonly commands: number;
   readonly bytes: number;
-  /** True if it has no others. */
+  /** True if the session has no newer commands, and has not been used lately. */
   readonly isIdle: boolean;
 }
 
@@ -75,7 +85,10 @@ const sequencesPerMs = 1000;
 const deletedAtOnce = 64;
 /** The most sessions that end in one timer command. */
 const expiredAtOnce = 16;
-/** A longer result is written at once, so that a turn does not hold many. */
+/**
+ * Rows are buffered until the end of a turn. A result longer than this is written at once, so that the buffer stays
+ * small.
+ */
 const maxBufferedBytes = 4096;
 
 /**

@@ -1,4 +1,13 @@
-/** Stores leases and their keys. */
+/**
+ * Stores leases and their keys.
+ *
+ * There are two kinds. A client grants a lease as in etcd, and attaches any number of keys to it. A put with a TTL
+ * instead creates a single-key lease, which ends with its key. Commands change leases through this class, and the
+ * leader asks it when the next one expires.
+ *
+ * A pending deletion is a large deletion that has taken effect, but whose rows later commands still have to write
+ * (`PendingDeletions`). The tables here can have rows of keys that it has deleted, so most reads check the index too.
+ */
 
 import { RowHash } from "../../../sql/row-hash.ts";
 import type { Sql, SqlRow } from "../../../state-machine.ts";
@@ -39,7 +48,10 @@ export const minTtlMs = 1000;
  * The first id that the store chooses. A number can hold these ids exactly, and clients are unlikely to choose them.
  */
 const firstChosenId = 2 ** 52;
-/** A group's sequence begins below this. The rest up to 2^53 is more than it can ever use. */
+/**
+ * The store chooses ids by counting up from a drawn offset, which is below this number. The rest up to 2^53 is more
+ * than a group can ever use.
+ */
 const drawnSequences = 4e15;
 /** How many keys are read at a time. */
 const keySlice = 512;
@@ -51,10 +63,14 @@ const renewalPage = { scanned: 16_384, returned: 1024 } as const;
 const keysStatement = (condition: string): string => `SELECT json_group_array(length(key)) AS lengths,
     CAST(group_concat(key, '') AS BLOB) AS keys
   FROM (SELECT key FROM kv_lease_keys AS l WHERE lease = ? AND key >= ? AND key < ? ${condition} ORDER BY key LIMIT ?)`;
-/** A key that is put again gets the row of its deletion first, so this holds for keys in memory too. */
+/**
+ * An SQL condition that leaves out the keys which a pending deletion has deleted. It reads only `kv_keys`. That also
+ * suffices for keys whose latest change is in memory, because a key that is put again gets the row of its deletion
+ * first.
+ */
 const isNotDeleted = (existing: string): string =>
   `AND NOT EXISTS (SELECT 1 FROM kv_keys AS k WHERE k.key = l.key AND k.version > 0 AND NOT (${existing}))`;
-/** The same for the ids of granted leases. */
+/** Returns the next ids of granted leases in one piece, as `keysStatement` does for keys. */
 const idsIn = (table: string): string => `SELECT json_group_array(id) AS ids
   FROM (SELECT id FROM (${table}) WHERE id > ? ORDER BY id LIMIT ${idSlice})`;
 
@@ -69,7 +85,7 @@ export class Leases {
   private readonly sql: Sql;
   private readonly meta: Meta;
   private readonly index: KeyIndex;
-  /** Undefined if it must be read from the table. */
+  /** The cached `nextExpiryMs`. Undefined if it must be read from the table. */
   private earliest: number | null | undefined = undefined;
 
   constructor(sql: Sql, meta: Meta, index: KeyIndex) {

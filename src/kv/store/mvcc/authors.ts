@@ -1,4 +1,10 @@
-/** Stores the author of each row of the history. */
+/**
+ * Stores the author of each row of the history.
+ *
+ * The author is the name of the caller that made a change, which the API shows as `updated_by`. The history has no
+ * column for it. The table `kv_authors` only records the positions, or row numbers, at which the author changes. The
+ * rows from one such position to the next are a run.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import type { ClusterMs, Update, WallMs } from "../../model.ts";
@@ -15,7 +21,10 @@ function authorAt(position: string): string {
     ORDER BY a.position DESC LIMIT 1), '')`;
 }
 
-/** From each position that was the last one of a run, the next run, if all of its rows are written. */
+/**
+ * Given the positions of deleted rows, finds their runs that have no row left, each with the start of the next run. It
+ * skips a run in which a pending deletion may still write rows.
+ */
 const emptyRuns = `WITH touched AS (
     SELECT DISTINCT (SELECT a.position FROM kv_authors AS a WHERE a.position <= e.value
       ORDER BY a.position DESC LIMIT 1) AS first FROM json_each(?1) AS e

@@ -1,6 +1,11 @@
 /**
  * Compacts the history, on request or automatically.
  *
+ * The history has a row for each put and delete, numbered by its position. As in etcd, a compaction gives up the
+ * revisions before a given one, so that replaced values can be deleted. `HistoryCompaction` executes the command, and
+ * later timer commands continue it in small steps. `AutoCompaction` tells the leader when the retention calls for such
+ * a command.
+ *
  * The command of an automatic compaction carries its revision, so only the leader's `RAFT_HISTORY` counts.
  */
 
@@ -78,9 +83,10 @@ export class HistoryCompaction {
   }
 
   /**
-   * Gives up all history, and does a step. The events of the compacted revision stay readable, and with them the values
-   * that it has deleted. So this skips a revision, with a position for it (`History.firstPosition`). A pending deletion then
-   * frees its rows as it writes them.
+   * Gives up all history, for a full store, and does a step. An ordinary compaction leaves the events of the compacted
+   * revision readable, and with them the values that this revision has deleted. So this skips a revision, with a
+   * position for it (`History.firstPosition`), and compacts to that one. A pending deletion then frees its rows as it
+   * writes them.
    */
   reclaim(): void {
     const { meta } = this.parts;
@@ -222,8 +228,9 @@ export class AutoCompaction {
   }
 
   /**
-   * Goes back by so many revisions. A restore can skip far more than that, and would lose the values that it has replaced. So a skip
-   * in which the count would end does not count.
+   * Returns the revision that is `count` revisions before the newest. A restore can skip far more numbers than that. If
+   * they counted, the next compaction would delete the values that the restore has replaced. So a skip in which the
+   * count would end is left out.
    */
   private revisionBack(count: number): number {
     const { meta, history } = this.parts;

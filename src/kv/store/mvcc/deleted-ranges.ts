@@ -1,4 +1,10 @@
-/** Finds the newest of any number of overlapping deletions that covers a key. */
+/**
+ * Finds the newest of any number of overlapping deletions that covers a key.
+ *
+ * A large deletion takes effect at once, but its keys keep their rows until later commands have written the deletion
+ * (`PendingDeletions`). Meanwhile a key counts as deleted if it is in the range, and its newest row in the history has
+ * a lower position than the deletion.
+ */
 
 import type { KeyRange, KeyText } from "../../key-text.ts";
 

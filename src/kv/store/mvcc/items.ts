@@ -1,4 +1,10 @@
-/** Reads items, whose states are in the index and whose contents are in the history. */
+/**
+ * Reads items, whose states are in the index and whose contents are in the history.
+ *
+ * The state of a key has its revisions, its lease and the size of its value, and points to a row of the history. That
+ * row has the content: the value, the content type and the metadata. Reads first select states, and then call these
+ * functions to get the items that a client receives.
+ */
 
 import type { Item } from "../../model.ts";
 import type { Authors } from "./authors.ts";

@@ -1,4 +1,10 @@
-/** Keeps the rows of the index in two tables: one for the keys that exist, and one for the deleted ones. */
+/**
+ * Keeps the rows of the index in two tables: one for the keys that exist, and one for the deleted ones.
+ *
+ * The index maps each key to its newest row in the history, which is identified by its position. `KeyIndex` keeps
+ * recent changes in memory, and calls this class to merge them into the tables, and to look up other keys. Stores from
+ * before `liveRules` have their deleted keys in `kv_keys` too. The conversion moves those to `kv_deleted`, in steps.
+ */
 
 import type { AppendedRows } from "../../../sql/insert-rows.ts";
 import { bytesFromLatin1, firstKey, type KeyText, latin1FromBytes } from "../../key-text.ts";
@@ -52,7 +58,10 @@ const unmovedStatement = `SELECT k.position FROM json_each(?) AS e CROSS JOIN kv
 
 /** The most keys that one statement reads. The longest ones then take half of the 2 MB that a text may have. */
 const maxNamedKeys = 256;
-/** So few rows that the copies of their pages fit into memory. */
+/**
+ * The most rows that one statement replaces. SQLite copies the pages that such a statement changes (see `addTo`), and
+ * for this few rows the copies fit into memory.
+ */
 const mergedTogether = 14;
 /** A step of the conversion looks at so many rows of the history for each one that it may move. */
 const checkedPerMoved = 4;
@@ -108,7 +117,10 @@ export class KeyTables {
     sql.exec("UPDATE kv_meta SET schema_version = schema_version + ?", liveVersion);
   }
 
-  /** A row that moves rarely frees its page, so the conversion can enlarge a store of short values by a third. */
+  /**
+   * Stops the conversion for good, in a store that is short of space. A row that moves rarely frees its page, so the
+   * conversion can enlarge a store of short values by a third.
+   */
   stopConversion(): void {
     this.isStopped = true;
     this.sql.exec("UPDATE kv_conversion SET is_stopped = 1");

@@ -1,8 +1,17 @@
 /**
  * Stores the large deletions whose rows are not all written yet, and finds the keys that they delete.
  *
- * Their number is bounded, because deletions could otherwise begin faster than their rows are written. In a full store the
- * leader puts `reclaim` commands between the steps, so each step frees what the previous one has deleted.
+ * A deletion needs a row in the history for each key, and to write a million rows in one command would stop the node.
+ * So a large deletion only stores its range or lease, and reserves a position, which is a row number, for each key. It
+ * is then pending: its keys count as deleted at once, and later timer commands write the rows in steps
+ * (`LargeDeletions`).
+ *
+ * Meanwhile this class tells the index which keys are deleted, and gives readers of the history the rows that are not
+ * written yet. It finds those in blocks of a few hundred keys.
+ *
+ * The number of pending deletions is bounded, because they could otherwise begin faster than their rows are written. In
+ * a full store the leader puts `reclaim` commands between the steps, so each step frees what the previous one has
+ * deleted.
  */
 
 import type { Sql, SqlRow } from "../../../state-machine.ts";
@@ -31,8 +40,9 @@ export interface PendingDeletion extends DeletionTarget {
   readonly firstPosition: number;
   readonly lastPosition: number;
   /**
-   * Divides the keys without a row and their positions into blocks, as far as they were needed: to find all takes as long
-   * as to count the keys. No later write makes one wrong. The key of a written row can be in another block than its position.
+   * The starts of the blocks into which the unwritten keys and their positions are divided. They are found only as far
+   * as readers have needed them, because to find all takes as long as to count the keys. No later write makes a start
+   * wrong. But the key of a row that is already written can be in another block than its position.
    */
   readonly starts: BlockStart[];
 }
@@ -78,7 +88,11 @@ const columns = `k.key AS key, k.position AS position, k.jump AS jump, k.create_
 /** A row `k` of `kv_keys` whose lease no pending deletion `d` has ended since the row was written. */
 const keepsLease = (condition: string): string => `(k.lease = '${noLease}' OR NOT EXISTS (
   SELECT 1 FROM kv_deletions AS d WHERE d.lease = k.lease AND d.first_position > k.position ${condition}))`;
-/** If several deletions match a key, the first one has deleted it. Earlier ranges have deleted the rows before ?4. */
+/**
+ * The condition for a row `k` of `kv_keys` that the deletion at position ?1 has deleted. If several deletions match a
+ * key, the first one has deleted it. So this leaves out the rows before position ?4, which earlier deletions of ranges
+ * have deleted, and the keys of leases that have ended earlier.
+ */
 const isUnwritten = `k.version > 0 AND k.position < ?1 AND k.position >= ?4 AND ${keepsLease("AND d.first_position < ?1")}`;
 const ofRange = `FROM kv_keys AS k WHERE k.key >= ?2 AND k.key < ?3 AND ${isUnwritten}`;
 /** With the cross join, SQLite reads the keys of the lease first, in their order. */
@@ -87,7 +101,10 @@ const ofLease = `FROM kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.ke
 
 const wrongNumber = "a pending deletion has different numbers of keys and reserved positions";
 
-/** Neither the length of a statement nor its work for a key depends on the number of deletions. */
+/**
+ * The pending deletions, in memory and in `kv_deletions`. Neither the length of a statement nor its work for a key
+ * depends on their number.
+ */
 export class PendingDeletions {
   private readonly sql: Sql;
   private readonly blockRows: number;

@@ -1,4 +1,10 @@
-/** Writes puts and deletes to the history, the index, the leases and the counters. */
+/**
+ * Writes puts and deletes to the history, the index, the leases and the counters.
+ *
+ * A command is planned and checked first, so nothing here refuses a write. `StoreWriter` appends one row to the history
+ * for each put or delete, at the next position, and updates everything that follows from it. A deletion of more keys
+ * than one command may write goes to `LargeDeletions` instead. It stays pending while later commands write its rows.
+ */
 
 import { utf8Bytes } from "../../../bytes/records.ts";
 import { maxKeyBytes } from "../../limits.ts";

@@ -1,4 +1,10 @@
-/** Finds the revisions of a key. */
+/**
+ * Finds the revisions of a key.
+ *
+ * This serves the query `history`. Each row of the history points to the previous row of its key, so a page starts at
+ * the key's newest row and follows these pointers back. If a large deletion has deleted the key and has not written its
+ * row yet, that entry is built from the pending deletion.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";

@@ -1,4 +1,13 @@
-/** Evaluates ranges as etcd does: count, filter, sort, limit. */
+/**
+ * Evaluates ranges as etcd does: count, filter, sort, limit.
+ *
+ * Queries and transactions both use it. It first selects the states of the wanted keys, which have no values, and only
+ * then reads their items. `rangeSteps` chooses the cheapest way to select them for each kind of range.
+ *
+ * The functions named `…Steps` are generators. A query pauses at their yields, so that the node can do other work, and
+ * a command runs them to the end at once. If the result would exceed its `AnswerBudget`, they mark the budget as
+ * exceeded and return early.
+ */
 
 import type { Item, KeySpan, RangeOperation, RangeResult } from "../../model.ts";
 import type { History } from "../mvcc/history.ts";
@@ -35,15 +44,21 @@ export interface Source {
   readonly pace: Pace;
   /** Counts the keys of a range and selects the first ones by a selector, in SQL. Without it each key is read. */
   readonly parts?: (range: KeyRange, selector: Selector | null) => Iterable<SelectedPart>;
-  /** Whether the budget may only be exceeded by a result that does not fit, wherever the parts end. */
+  /**
+   * Whether the budget counts as exceeded only if the final result does not fit. Otherwise that can also depend on
+   * where the `parts` end.
+   */
   readonly isExact?: boolean;
-  /** How many bytes a sort by value may hold beside the budget. Missing for a command, which holds nothing beside it. */
+  /**
+   * How many bytes of items a sort by value may retain beside the budget. Missing for a command, which retains nothing
+   * beside it.
+   */
   readonly sortBytes?: number;
-  /** Missing for a command, which does not pause. */
+  /** Counts the heap that the query retains between its steps. Missing for a command, which does not pause. */
   readonly memory?: RangeMemory;
 }
 
-/** The heap that the ranges of one query hold. */
+/** The heap that the ranges of one query retain. The query reports it to the node at each pause. */
 export class RangeMemory {
   /** The number of the items of finished ranges, and their heap. */
   items = 0;
@@ -68,7 +83,10 @@ export class RangeMemory {
   }
 }
 
-/** The most items that a query or a range holds as objects. */
+/**
+ * The most items that a query or a range retains as objects. Further ones are packed in their encoded form
+ * (`ItemList`).
+ */
 const maxPlainItems = 1000;
 /** How many items are read before they are packed. */
 const packedTogether = 256;
@@ -106,7 +124,7 @@ export function* rangeSteps(source: Source, operation: RangeOperation, budget: A
   return { kind: "range", items, count, more: limit > 0 && matching > limit };
 }
 
-/** As `itemSteps`, and counts the items as held. */
+/** As `itemSteps`, and counts the items as retained. */
 export function* listSteps(
   source: Source,
   states: readonly KeyState[],

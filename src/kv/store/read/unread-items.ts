@@ -1,4 +1,10 @@
-/** Items of a result whose rows are known, and which are read in steps. */
+/**
+ * Items of a result whose rows are known, and which are read in steps.
+ *
+ * A transaction can return very many items, for example the previous values of a large deletion. Every node applies it,
+ * but only one has a caller that waits for them. So the transaction finds just the positions and sizes of their rows in
+ * the history. `LateResults` reads the items afterwards, where they are needed.
+ */
 
 import type { Item } from "../../model.ts";
 import type { History, RowFacts } from "../mvcc/history.ts";
@@ -11,7 +17,10 @@ const rowWork = 2;
 /** The most rows and bytes to read at a time. SQLite returns them as one text and one blob, which have 2 MB at most. */
 const maxChunkRows = 256;
 const maxChunkBytes = 1024 * 1024;
-/** The most items that are held as objects. A transaction can have thousands of such lists. */
+/**
+ * The most items that are retained as objects, and not in encoded form. It is low, because a transaction can have
+ * thousands of such lists.
+ */
 const maxPlainItems = 16;
 
 export class UnreadItems {

@@ -1,4 +1,10 @@
-/** Chooses the data that a nearly full store deletes next. */
+/**
+ * Chooses the data that a nearly full store deletes next.
+ *
+ * When a node's storage gets short, the leader asks `SpareData` for a command that frees space, and proposes it. Keys
+ * are never deleted. The store gives up old revisions first, and then what it remembers of commands: idempotency keys,
+ * the results in sessions, and idle sessions.
+ */
 
 import type { LeaderView } from "../../../state-machine.ts";
 import type { CommandBody } from "../../model.ts";
@@ -12,7 +18,10 @@ import type { StoreParts } from "../store-parts.ts";
 const share = 1 / 4;
 /** Below this number of old revisions, a full store also gives up what it remembers of commands. */
 const fewRevisions = 100;
-/** If that takes less than this part of the keys and values, it stays. Only a deletion frees space then. */
+/**
+ * If the remembered commands take less than this part of the keys and values, they stay. Only a deletion of keys frees
+ * space then.
+ */
 const smallPart = 1 / 8;
 
 /** The approximate size of a session, and of one of its commands without the result. */

@@ -1,4 +1,14 @@
-/** Estimates what a command adds to the storage, for a leader that has to decide whether it fits. */
+/**
+ * Estimates what a command adds to the storage, for a leader that has to decide whether it fits.
+ *
+ * A committed command can't be refused for lack of space, because every node must apply it. So the leader checks before
+ * it proposes one. `maxBytes` is a cheap upper bound, `nextBytes` plans the command on the present state, and `grows`
+ * decides whether a full store refuses it.
+ *
+ * The leader asks `grows` from 90% of the storage on. From 95% the store is nearly full, and from 97% it is in its
+ * reserve, which is for commands that leave nothing behind. A client must always be able to delete keys. But even a
+ * deletion first adds rows to the history, and frees space only after a compaction.
+ */
 
 import type { LeaderView } from "../../../state-machine.ts";
 import {
@@ -58,9 +68,12 @@ const nothing: Forecast = {
   rememberedBytes: 0,
 };
 
-/** A lease or a session, and its entry in an index. */
+/** The size of the row of a lease or a session, with its entry in an index. */
 const leaseBytes = 200;
-/** A renewal moves that entry, and can leave so much of a page empty. */
+/**
+ * What the renewal of a lease can add. It moves the lease's entry in the index, and can leave this much of a page
+ * empty.
+ */
 const renewalBytes = 32;
 /** The result of a command or an operation, without items. */
 const resultBytes = 64;
@@ -68,15 +81,19 @@ const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
 /** A remembered result of this size is not worth a refusal. */
 const smallResultBytes = 8192;
 /**
- * Clients add idempotency keys by themselves, so their large deletions must pass in the reserve, too. No key is put there. So even
- * if no deletion frees a page, all of them together take less than this part of the store.
+ * In a nearly full store, the remembered result of a deletion may take this part of what it deletes. Clients add
+ * idempotency keys by themselves, so their large deletions must pass in the reserve, too. No key is put there. So even
+ * if no deletion frees a page, all these results together take less than this part of the store.
  */
 const rememberedPart = 1 / 128;
-/** So many keys of a deletion are measured. The others count as the same. */
+/** How many keys of a deletion are measured. The others are assumed to be like them. */
 const sampledKeys = 512;
-/** The most rows to look at. */
+/** The most rows of the history that `reclaimableBytes` reads. */
 const maxRows = 1024;
-/** The copies of a key's rows in the history and in two indexes, beyond the pages that their deletion frees. */
+/**
+ * While a node sends a snapshot, it keeps copies of the rows that change. This is the most that those of one key take,
+ * in the history and in two indexes, beyond the pages that their deletion frees.
+ */
 const copiedKeyBytes = 3 * indexRowBytes(maxKeyBytes);
 /** A copy can take this multiple of its row, if the row just exceeds what a page of an index holds. */
 const worstCopy = 5;
@@ -95,7 +112,9 @@ interface Fullness extends Pick<LeaderView, "rules" | "isInReserve"> {
   readonly openBytes: number;
 }
 
-/** No outcome of a logged command depends on these numbers. */
+/**
+ * Only the leader uses these estimates, before it proposes a command. No outcome of a logged command depends on them.
+ */
 export class Growth {
   private readonly parts: StoreParts;
   private readonly commands: Commands;

@@ -1,4 +1,10 @@
-/** Counts the keys under prefixes and their bytes, for quotas. */
+/**
+ * Counts the keys under prefixes and their bytes, for quotas.
+ *
+ * A quota limits the keys and bytes below a token's prefixes, which is their usage. Every write with a quota needs that
+ * number, and to count the keys each time would be too slow. So `Usages` caches it for each prefix, and the writer
+ * reports each change of a key. Transactions also use the cache to count the keys of a prefix.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import { detailBytesAt, detailBytesIn, detailBytesOf } from "../sizes.ts";
@@ -11,15 +17,24 @@ import { type DeletionTarget, isDisjoint } from "../mvcc/pending-deletions.ts";
 
 export const noUsage: Usage = { keys: 0, bytes: 0 };
 
-/** For more keys, the bytes take much longer to add than the keys to count. */
+/**
+ * `count` caches the usage of a prefix only if it has fewer keys than this. For more keys, adding up their bytes takes
+ * much longer than counting them.
+ */
 const maxCounted = 8192;
 /** The most prefixes whose usage is in memory. */
 const maxKnown = 16_384;
-/** No prefix of a token is longer. With longer ones, ranges could fill a quarter of the memory. */
+/**
+ * The longest prefix that `count` caches. No prefix of a token is longer, and with longer ones the cache could fill a
+ * quarter of the memory.
+ */
 const maxPrefixBytes = 256;
-/** The usage of fewer keys is counted again after a start. */
+/** The usage of a prefix with fewer keys than this is not stored, but counted again after a start. */
 const fewKeys = 64;
-/** A start reads two rows for each row of the history after the stored usages, and a written row costs as much as a thousand read ones. */
+/**
+ * The stored usages are written again when the history has grown by this many rows. A start reads two rows for each of
+ * those, and a written row costs as much as a thousand read ones.
+ */
 const maxLaterRows = 128;
 /** The most that the stored usages take, which is enough for about 8,000 prefixes of twenty characters. */
 const maxStoredBytes = 512 * 1024;

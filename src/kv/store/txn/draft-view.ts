@@ -1,4 +1,9 @@
-/** The keys as an operation in a transaction sees them: the store's, with the changes of earlier operations. */
+/**
+ * The keys as an operation in a transaction sees them: the store's, with the changes of earlier operations.
+ *
+ * A transaction is planned completely before it writes, but a range in it must see the puts and deletes that precede
+ * it. The planner records those in a `DraftView`, which lays them over the index without changing it.
+ */
 
 import { isWithin, type KeyRange, type KeyText, successor } from "../../key-text.ts";
 import type { KeyState, KeyView, ScanOptions } from "../mvcc/key-state.ts";

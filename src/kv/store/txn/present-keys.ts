@@ -1,4 +1,12 @@
-/** Selects and compares present keys in SQL, for commands, which read a whole range in one turn. */
+/**
+ * Selects and compares present keys in SQL, for commands, which read a whole range in one turn.
+ *
+ * A query can read a long range key by key and pause in between. A command can't pause, so transactions and the ranks
+ * of waiters let SQLite do the work. The table `kv_keys` alone is not enough, because the latest changes are only in
+ * memory. So each method goes through the parts that `KeyIndex.presentParts` yields. It runs its statement without the
+ * outdated rows (`replaced`), and adds the states from memory (`recent`). `existing` is the SQL condition for keys that
+ * are not deleted.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import type { KeyIndex } from "../mvcc/key-index.ts";
@@ -39,7 +47,7 @@ const isIncluded = "k.position NOT IN (SELECT value FROM json_each(?))";
 const filters = `k.mod_revision >= ? AND k.mod_revision <= ? AND k.create_revision >= ? AND k.create_revision <= ?`;
 const numberedFilters = "k.mod_revision BETWEEN ?6 AND ?7 AND k.create_revision BETWEEN ?8 AND ?9";
 
-/** A waiter in a queue, and the two before it. */
+/** How many keys `rank` returns: a waiter in a queue, and the two before it. */
 const rankedKeys = 3;
 const newestFirst = compareStates({ field: "createRevision", descending: true });
 

@@ -1,4 +1,10 @@
-/** Validates a transaction: its shape, and the operations of the branch that its compares select. */
+/**
+ * Validates a transaction: its shape, and the operations of the branch that its compares select.
+ *
+ * As in etcd, all compares are evaluated first, including those of nested transactions. The operations that they select
+ * are the path. `planTxn` calls `refuseTxn` for the shape, then `choosePath`, and then `refusePath`, which finds each
+ * operation that would fail, such as a put with an unknown lease. So a refused transaction has written nothing.
+ */
 
 import { compareBytes } from "../../../bytes/compare.ts";
 import { maxOperations, maxTxnDepth } from "../../limits.ts";

@@ -1,4 +1,11 @@
-/** Plans a transaction completely before it writes anything. */
+/**
+ * Plans a transaction completely before it writes anything.
+ *
+ * A refused transaction must have no effect, but it can fail at its last operation, for example because its result is
+ * too large. So `planTxn` validates it and computes its result and its writes, the effects, without changing the store.
+ * Later operations see the earlier ones through a `DraftView`. `performTxn` then writes the effects, and is never
+ * refused. The leader also uses plans to predict results and to estimate growth.
+ */
 
 import {
   type DeleteOperation,
@@ -50,7 +57,10 @@ type Effect =
 
 export interface TxnPlan {
   readonly result: TxnResult;
-  /** The items of ranges, which are missing from the result until they are read. Their rows outlive the transaction. */
+  /**
+   * The items of ranges, which are missing from the result until they are read. That can happen after the transaction,
+   * because their rows stay in the history.
+   */
   readonly unread: readonly UnreadItems[];
   /** The size of the items in the result. */
   readonly itemBytes: number;
