@@ -109,7 +109,10 @@ export type CallRows = Readonly<Record<"start" | "first" | "second", RowCount>>;
 export async function countCalls(seed: number, age: number): Promise<Record<CallName, CallRows>> {
   const meter = new RowMeter();
   let current: RowCount | null = null;
-  const charge = (): void => void (current !== null && meter.charge(current));
+  // Each node writes one row when its group becomes idle or active. That falls into whichever call is being counted.
+  const charge = (text: string): void => {
+    if (current !== null && !text.startsWith("UPDATE raft_state SET quiescent")) meter.charge(current);
+  };
   // The nodes compare a part of their rows at intervals, which is no call's cost.
   const { prototype } = KeyValueMachine;
   const { digest } = Object.getOwnPropertyDescriptors(prototype);
