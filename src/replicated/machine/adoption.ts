@@ -1,4 +1,11 @@
-/** Gives an object the definitions and the alarm of the object whose rows it receives. */
+/**
+ * Gives an object the definitions and the alarm of the object whose rows it receives.
+ *
+ * A class that extends `Replicated` creates its tables in `onCreate`, so a move or a restore only has to bring rows. A
+ * class from `replicate()` has no such hook: its tables are whatever its calls have created. So it "adopts" those of
+ * the source, by dropping its own and running the source's `CREATE` statements. `Methods` calls these functions for
+ * each step of such a copy.
+ */
 
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { dropTables } from "./erasure.ts";
@@ -45,7 +52,11 @@ export function adoptAlarm({ object, parts }: MethodsHost, { step, alarmMs, iden
   else parts.schedules.deleteAlarm();
 }
 
-/** A `movable` object brings all its data. So what an earlier stay or attempt has left is outdated, unlike the values of a setup. */
+/**
+ * Clears the values of `put` at the first step of a move. A `movable` object brings all its data, so values from an
+ * earlier attempt, or from before it moved back, are outdated. Only those that the setup of a `Replicated` class has
+ * stored before the first move stay.
+ */
 export function clearForMove(
   { sql, recorder, parts, object }: MethodsHost,
   { step, residence, source }: MoveCheck,

@@ -1,4 +1,10 @@
-/** Computes the digests by which the nodes of a replicated object compare their rows and definitions. */
+/**
+ * Computes the digests by which the nodes of a replicated object compare their rows and definitions.
+ *
+ * The nodes of a group compare checksums of their tables, to find a replica that differs. `ClassMachine.digest` uses
+ * this class for that. A "shape" describes the key and the columns of one table, and so how its rows are read. The
+ * "parts" are the library's own features, such as schedules, whose tables a node creates only when it first needs them.
+ */
 
 import { machineTables } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
@@ -12,16 +18,23 @@ import { earlierValuesTable } from "../compat/earlier-values.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
-/** The objects of a class have the same ones, and each takes some kilobytes. */
+/** All objects of a class have the same shapes, and each takes some kilobytes. So the isolate shares them. */
 const knownShapes = new BoundedMap<string, Shape>(1000);
 
 /** Valid until a definition changes. */
 export class ClassDigests {
   private readonly sql: Sql;
-  /** Those of all tables but the parts'. A node that has lost all rows of a part must have the same version, or it would not be compared. */
+  /**
+   * The shapes of all tables except those of the parts. Only digests of the same `version` are compared, and that is
+   * derived from these shapes. If it depended on the parts, a node that has lost all rows of one would escape the
+   * comparison.
+   */
   private readonly shapes: readonly Shape[];
   private readonly version: string;
-  /** They come with the log, so a node with other ones differs. In 0.2.0 a constructor could add some past the log. */
+  /**
+   * The shapes, and the names of all indexes, views and triggers. They are part of the digest: definitions come with
+   * the log, so a node with other ones differs. Under 0.2.0 a constructor could add some without the log.
+   */
   private readonly definitions: string;
 
   constructor(sql: Sql, capture: RowCapture, state: Pick<ClassState, "version" | "hasLeftovers">) {
@@ -45,7 +58,10 @@ export class ClassDigests {
   }
 }
 
-/** Snapshots of 0.2.0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
+/**
+ * Snapshots of 0.2.0 have changed the types of values and the rowids. A class can notice that, so its tables are
+ * compared with both. The library can't notice it in its own tables, so those are not.
+ */
 function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): readonly Shape[] {
   return machineTables(sql)
     .filter((name) => !isPartTable(name) && name !== earlierValuesTable)

@@ -1,4 +1,11 @@
-/** Runs the methods that only read on the applied rows of any node, without the log. */
+/**
+ * Runs the methods that only read on the applied rows of any node, without the log.
+ *
+ * A method that a class lists in `static reads` needs no entry, so `ClassMachine` passes its calls to this class, on
+ * the leader or on a follower. It does need an instance that was constructed on the applied rows. A query is
+ * synchronous, but a constructor can await. In that case the construction runs in later events, and the read waits for
+ * `constructing`.
+ */
 
 import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
 import { decodeResult } from "../codec/call-codec.ts";
@@ -30,7 +37,10 @@ export class ClassReads {
     this.host = host;
   }
 
-  /** Call it before a read. Returns null if that need not wait for a constructor, which can await only between two turns. */
+  /**
+   * Call it before a read. Returns null if the read can run now. Otherwise returns a promise for the end of a
+   * constructor that awaits, which can only run between two turns of the node.
+   */
   construct(): Promise<void> | null {
     const { instances } = this.host.object;
     if (instances.failure !== null && Date.now() - this.failedAtMs >= retryMs) instances.failure = null;
@@ -54,7 +64,8 @@ export class ClassReads {
       return result;
     } catch (error) {
       if (!(error instanceof MustAwait)) throw error;
-      // The rest of its code fails now, which is not a mistake of the class.
+      // The rest of the method's code now fails at its next use of the storage. This call keeps that from being
+      // reported as a bug of the class.
       void object.hasGoneOn?.();
       return null;
     }

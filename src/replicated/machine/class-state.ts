@@ -1,4 +1,15 @@
-/** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
+/**
+ * The version of a class's tables, which all nodes change at one place of the log, and the object's time.
+ *
+ * A user's class has a `version`, and a deploy that raises it reaches the nodes one at a time. If each node migrated
+ * its tables when it got the new code, it would apply the same entry to other tables than its peers. So only the leader
+ * runs `onCreate` and `onMigrate`, before the next command (`advance`). The log carries their changes as a migration,
+ * which every node applies (`migrate`). `ClassMachine` also asks this class whether its code may run on the present
+ * tables.
+ *
+ * A "mark" is a named number in a replicated table (`marks.ts`). The "rules" are the version number by which the
+ * members of a group compare their code.
+ */
 
 import { numbersPerMs } from "../../protocol/membership.ts";
 import type { NextEntry, Sql } from "../../state-machine.ts";
@@ -31,7 +42,10 @@ const maxVersion = 255;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
 const maxPauseMs = 60_000;
-/** The version of the tables, if older code has run the last command on them. */
+/**
+ * The mark that records a rollback of the user's code. It is set when code of an older version runs a command on newer
+ * tables, and its value is the version of those tables.
+ */
 const goneBackMark = "gone back";
 
 export class ClassState {
@@ -39,23 +53,32 @@ export class ClassState {
   timeMs = 0;
   /** The version of the tables. 0: the object has none yet, and gets them with its first command. */
   version = 0;
-  /** Whether a constructor of 0.2.0 may have left definitions. Then no call may write until a migration has taken them over. */
+  /**
+   * Whether the tables may include some that a constructor has created without the log, as it could under 0.2.0. Those
+   * can differ between nodes, so no call may write until a migration has made them equal (`leftovers.ts`).
+   */
   hasLeftovers = false;
   /** Whether `deleteAll` has emptied the tables, which the next command then creates again. */
   isErased = false;
   /** When the leader tries the next migration. Infinite if there is none. */
   nextMigrationMs: number;
-  /** When overdue timers next look for code that can run, because a deploy wakes no object. */
+  /**
+   * While the class can't run, as after a failed migration, its overdue timers wait until this cluster time, and then
+   * check again. They have to poll, because the deploy that repairs the class wakes no object.
+   */
   nextLookMs = 0;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
   /** Whether nodes of 0.2.0 were members when that failed. It is tried again without them. */
   private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
-  /** The last migration that this node has prepared, until anything else changes the tables. */
+  /**
+   * The last migration that this node has run. If its entry is lost, it is proposed again without another run. Null
+   * once anything else has changed the tables.
+   */
   private prepared: { readonly version: number; readonly changes: Uint8Array } | null = null;
   private preparedIndex = 0;
-  /** The calls of bindings that its code has left. */
+  /** The calls of bindings that this migration has made. They leave only when it is committed. */
   private preparedCalls: readonly DeferredCall[] = [];
   private highestVersion: number;
   /** The applied value of `goneBackMark`. */
@@ -97,15 +120,23 @@ export class ClassState {
   }
 
   /**
-   * Old code could write where new code no longer looks, and a migration could overwrite what new code has written before it. So new
-   * code waits until a majority has it, and then migrates first. Older code runs on such tables only when a majority has gone back.
+   * Returns the rules that divide the members into those with old and new code, if this node's version differs from
+   * that of the tables. It may then run calls only with a majority on its own side. Otherwise old code could write
+   * where new code no longer looks, and a migration could overwrite what new code has written before it. So new code
+   * waits until a majority has it, and then migrates first. Older code runs on such tables only when a majority has
+   * gone back.
    */
   get dividingRules(): number | null {
     if (this.isAhead) return Math.min(rulesBefore + this.version, maxVersion);
     return this.host.object.version > Math.max(1, this.version) ? this.rules : null;
   }
 
-  /** Whether neither this node's past nor the log shows a rollback. A majority of such nodes may be new, and still await the deploy. */
+  /**
+   * Whether all voters must respond with the older code before this node runs it on newer tables. A node that has never
+   * had the newer code can't tell a rollback from a deploy that has not reached it yet, and even a majority of such
+   * nodes may still await that deploy. A majority is enough if this node has had the newer code, or if the log records
+   * a rollback.
+   */
   get needsEveryVoter(): boolean {
     return this.highestVersion < this.version && this.goneBackFrom !== this.version;
   }
@@ -179,7 +210,8 @@ export class ClassState {
       this.preparedCalls = deferred.splice(0);
       this.preparedIndex = next.index;
     } else {
-      // Its entry was lost. Each call would repeat it, and lose the next one too. What a timer has prepared is kept.
+      // The entry of this migration was lost. Each call would repeat it, and lose the next entry too. So we make the
+      // timer due, because the leader keeps what it has prepared for a timer (`CommandPreparer`).
       if (this.version === 0 && next.index > this.preparedIndex) this.nextMigrationMs = 0;
       this.repeat(record.changes);
     }

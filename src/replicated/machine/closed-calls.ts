@@ -1,4 +1,9 @@
-/** Refuses calls on a node that `RAFT_MAINTENANCE` has closed, because their callers can keep the earlier variables for minutes after a deploy. */
+/**
+ * Refuses calls on a node that `RAFT_MAINTENANCE` has closed.
+ *
+ * The stubs check that variable themselves. But a calling Worker can keep its earlier variables for minutes after a
+ * deploy, so the leader checks each command and query too.
+ */
 
 import { closedObjectError } from "../../cluster/access/maintenance.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";

@@ -1,4 +1,11 @@
-/** The context of a command, for the methods and the parts that it runs. */
+/**
+ * The context of a command, for the methods and the parts that it runs.
+ *
+ * One command can run several methods, as when the timer finds twenty schedules due. `CommandRunner` creates a
+ * `Context` for each command, and passes it to the "parts", which are the library's own features, such as schedules and
+ * effects. Through it they read the time, get unique numbers for their rows, run methods of the class, and learn when
+ * the command has grown too large for more.
+ */
 
 import { type Circumstances, decodeResult } from "../codec/call-codec.ts";
 import { hasEarlierRelease } from "../compat/earlier-rules.ts";
@@ -10,22 +17,34 @@ import type { Runner, Steps } from "../base/steps.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { BudgetedEntry } from "../../node/turn/preparation.ts";
 
-/** So many numbers belong to each entry of the log. */
+/**
+ * `nextNumber` derives its numbers from the index of the entry, so that they need no stored counter. Each entry has a
+ * range of this size.
+ */
 const numbersPerEntry = 0x1_0000;
-/** A recovery raises the index to 16 digits, which leaves no space for so many. From here on a stored counter provides the numbers. */
+/**
+ * A forced recovery raises the index to 16 digits, whose product with `numbersPerEntry` would not be a safe integer. So
+ * from this number on, a stored counter provides the numbers.
+ */
 const firstCounted = 2 ** 50;
 
-/** Each method can write twice as much. All changes of a command are in the log at once. */
+/**
+ * A command starts no further method once it has changed this many bytes, because all its changes go into the log at
+ * once. The last method can still add twice as much.
+ */
 const maxBytesBefore = 4_000_000;
-/** The methods of a command share its numbers, and each must find nearly all of them. */
+/** A command starts no further method once it has used this many numbers, so that each method has 60,000 left. */
 const maxNumbersBefore = 5535;
 
-/** A method that waits for the outside is retried until it is so late. If it hangs for good, each try can cost a restart. */
+/**
+ * A scheduled method that fails because it waits for the outside is retried until it is this late. The limit is short,
+ * because each try of a method that hangs for good can cost a restart of the node.
+ */
 const maxWaitingMs = 60_000;
 
 /** The object's methods. */
 export interface ContextHost {
-  /** Recorded. */
+  /** The database, whose writes through this handle enter the command's record. */
   readonly sql: Sql;
   /** About how many bytes the command has in the log so far. */
   changedBytes(): number;
@@ -51,7 +70,10 @@ export class Context implements CommandContext {
   private readonly next: BudgetedEntry;
   private numbers = 0;
   private runs = 0;
-  /** The methods that parts have asked for in a command that may await. Parts can't wait for them. */
+  /**
+   * The methods that parts have asked for in a command that may await. Parts are synchronous, so `finish` runs these
+   * later.
+   */
   private readonly postponed: Steps<void>[] = [];
 
   /** @param objectMs the object's time. The leaders' clocks differ, but time never goes back. */

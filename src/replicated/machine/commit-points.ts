@@ -1,13 +1,23 @@
-/** Notes how much of a call a plain object would have committed, because `ctx.abort()` keeps that much. */
+/**
+ * Notes how much of a call a plain object would have committed, because `ctx.abort()` keeps that much.
+ *
+ * Suppose that a method of a class from `replicate()` writes A, awaits `storage.sync()`, writes B, and calls
+ * `ctx.abort()`. An ordinary ("plain") Durable Object keeps A and loses B. Here the whole call is one transaction, so
+ * undoing it would lose A too. So its `Run` notes how long the record of changes was at each "point" where the platform
+ * would have committed. After an abort, the call is undone, and the changes up to the last point are made again.
+ */
 
 import type { ClassSql, SqlHost } from "../tables/class-sql.ts";
 import type { Change, Recorder } from "../tables/recorder.ts";
 
-/** A row enters the record again after each point. So beyond these limits no point is noted until the class aborts. */
+/**
+ * Each point records the rows that have changed since the previous one, so a row that a loop updates enters the record
+ * many times. Beyond these limits no further point is noted until the class aborts.
+ */
 const most = { points: 100, bytes: 1_000_000 };
 
 export interface Point {
-  /** That of the record. */
+  /** How many changes the record had at this point. */
   readonly length: number;
   readonly orphans?: ClassSql["orphans"];
   /** Stores the messages to sockets that the call had sent. */

@@ -1,8 +1,14 @@
-/** Counts the decoded arguments of a batch, because other objects of the isolate decode theirs while its methods await. */
+/**
+ * Counts the decoded arguments of a batch, because other objects of the isolate decode theirs while its methods await.
+ *
+ * All objects of an isolate share its memory, and decoded arguments can be many times larger than their command. So
+ * `CommandPreparer` reserves a share of the isolate's memory budget before it runs a batch with long commands, and
+ * delays the batch while other objects have taken that budget.
+ */
 
 import { isolate, memoryLimitBytes } from "../../support/memory.ts";
 
-/** Small objects take up to 40 times their encoded length. */
+/** Decoded arguments that consist of small objects take up to this many times their encoded length. */
 const copies = 40;
 const freeLength = 4096;
 /** A batch that counts as this much runs without other large ones. */
@@ -19,8 +25,8 @@ export class DecodedMemory {
   private hasWaited = false;
 
   /**
-   * Null if arguments of this encoded length fit now. Otherwise ask again after the promise. Nothing is held until then, because
-   * the callers may have given up.
+   * Returns null if arguments of this encoded length fit now. Otherwise ask again after the promise. No memory stays
+   * reserved until then, because the callers may have given up.
    */
   waitFor(length: number): Promise<void> | null {
     const bytes = bytesFor(length);

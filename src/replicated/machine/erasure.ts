@@ -1,8 +1,10 @@
 /**
- * Runs `deleteAll` in two steps, because only a migration can change definitions.
+ * Runs `storage.deleteAll()` for a replicated class.
  *
- * The call deletes all rows. The next command drops the tables and creates them as for a new object,
- * so that first rows and the journal of a migrator are back.
+ * In an ordinary Durable Object it drops all tables. A class that extends `Replicated` can change its tables only in a
+ * migration, so it takes two steps. The call deletes all rows, and sets `erasedMark`. The next command finds that mark,
+ * drops the tables, and creates them as for a new object. That brings back the rows that `onCreate` inserts, and the
+ * journal in which a migrator lists its migrations. A class from `replicate()` needs only one step (`eraseAtOnce`).
  */
 
 import { dropDefinitions, rebuilding, withoutForeignKeyChecks } from "../../sql/definitions.ts";
@@ -54,7 +56,10 @@ function emptying(table: WatchedTable, hasForeignKeys: boolean): readonly Change
   return statements.map((statement) => changeOf(statement));
 }
 
-/** Call it if the code has defined its tables again. With a journal among the values, its migrator would not create them once more. */
+/**
+ * Cancels the second step if the code has defined its tables again after `deleteAll`, and has stored values. Those can
+ * include the journal of its migrator, which would then not create the dropped tables once more.
+ */
 export function keepRedefinedTables({ sql, recorder, parts }: MethodsHost): void {
   if ([...parts.values.list({ limit: 1 })].length > 0) deleteMarks(recorder.watch(sql), erasedMark);
 }

@@ -1,15 +1,33 @@
-/** Pauses the timers or effects of a node that a method without a caller has ended, as by exceeding the platform's memory or time. */
+/**
+ * Pauses the timers or effects of a node that a method without a caller has ended, as by exceeding the platform's
+ * memory or time.
+ *
+ * Suppose that a scheduled method runs out of memory. The platform resets the leader, the schedule is still due, and
+ * the next leader runs it before any call. So all nodes would crash one after another, and no call could cancel the
+ * schedule. So `CommandPreparer` "watches" a suspicious method: the node stores a row before the method, and deletes it
+ * afterwards. If the node finds the row when it starts, the method has crashed it, and it pauses its timers or effects.
+ * Calls run meanwhile.
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 
-/** Each node has its own. It has a row while a watched method runs, and during the pause after one that has ended the node. */
+/**
+ * This table is not replicated. It has a row while a watched method runs, and during the pause after one that has
+ * crashed the node.
+ */
 const table = "raft_watch_timer";
-/** A method that is so late may have ended earlier leaders. Others are not watched, because that costs two commits. */
+/**
+ * A method that is this late may have crashed earlier leaders, and is watched. Others are not, because watching costs
+ * two commits.
+ */
 const minLateMs = 2000;
 const minPauseMs = 30_000;
 const maxPauseMs = 600_000;
-/** Nothing tells for how long an effect has been ending leaders. */
+/**
+ * The pause of timers grows with the lateness of the method. That of effects is fixed, because nothing shows for how
+ * long the result of an effect has been crashing leaders.
+ */
 const effectPauseMs = 60_000;
 
 /** The ids of the rows. */
@@ -22,7 +40,10 @@ const effects = 2;
  */
 export class FatalTimers {
   private readonly sql: Sql;
-  /** One timer for each instance is enough: if another one ends the node, it is the first of the next instance. */
+  /**
+   * Only the first late timer after a start is watched. If a later one crashes the node, it is the first after the
+   * restart.
+   */
   private hasWatched = false;
   private watched: number | null = null;
   private ends: Map<number, number> | null = null;

@@ -1,9 +1,14 @@
-/** Remembers the highest version of its tables for which a node has had the code. */
+/**
+ * Remembers the highest version of its tables for which a node has had the code.
+ *
+ * A node whose class is older than its tables has either been rolled back, or has not got the deploy yet. If it has
+ * once had the newer code, it knows that this is a rollback (`ClassState.needsEveryVoter`).
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 
-/** Each node has its own, from version 2 on. */
+/** This table is not replicated. A node creates it when it first has version 2 or a later one. */
 const table = "raft_watch_version";
 
 /** Records the present version, and returns the highest one. @param sql is not recorded */

@@ -1,4 +1,9 @@
-/** Answers the reads that the library itself sends to an object, which run no code of the class. */
+/**
+ * Answers the reads that the library itself sends to an object, which run no code of the class.
+ *
+ * Exports, backups and the lookup of ids send queries with method names that no class can have, such as `#export`.
+ * `ClassMachine` offers each query to `libraryRead` before it looks for a method of the class.
+ */
 
 import type { Sql } from "../../state-machine.ts";
 import { isHalfRestored } from "../base/marks.ts";
@@ -24,7 +29,7 @@ export function libraryRead(host: LibraryHost, { method, args }: Call): Uint8Arr
   const [{ sql }, { isWrapped }] = [host, host.object];
   const returned = (value: unknown): Uint8Array => encodeResult({ kind: "returned", value }, method);
   switch (method) {
-    // The greeting of `forward`.
+    // `forward` sends this empty name to learn whether the class comes from `replicate()`.
     case "":
       return isWrapped === true ? returned(undefined) : null;
     case indexMethod:

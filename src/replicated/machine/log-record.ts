@@ -1,12 +1,21 @@
-/** The log's record of a replicated object's command: its changes, which every node repeats. */
+/**
+ * The log's record of a replicated object's command: its changes, which every node repeats.
+ *
+ * Only the leader runs the code of a class. It encodes the outcome with `encodeRecord`, and every node decodes that
+ * when the entry is committed. A record is that of a command, with its result, or that of a migration. Its changes are
+ * SQL statements with their bindings. A record that is too long for one entry is split into pieces.
+ */
 
 import { laterFormat } from "../../bytes/later-format.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import { type Change, endsDefinitions } from "../tables/recorder.ts";
 
-/** The first byte of each record. Those of callers begin with 1. */
+/** The first byte of each record. The commands that callers send begin with 1, so the two can't be confused. */
 const formatVersion = 3;
-/** Its commands can still be read. In its migrations each node ran the code of its class. */
+/**
+ * The format before this one. Its commands can still be applied. Its migrations can't, because in that format each node
+ * ran the code of its class itself.
+ */
 const earlierVersion = 2;
 /** SQLite's rows have at most 2 MB, and each entry of the log is one. */
 const maxPieceBytes = 1_700_000;
@@ -31,14 +40,14 @@ export interface Piece {
 /** Changes the tables of the class. */
 export interface MigrationRecord {
   readonly kind: "migration";
-  /** The version of the tables behind it. */
+  /** The version that the tables have after it. */
   readonly version: number;
   readonly changes: readonly Change[];
 }
 
 export interface CommandRecord {
   readonly kind: "command";
-  /** The object's time behind the command. */
+  /** The object's time after the command. */
   readonly timeMs: number;
   /** The encoded result. */
   readonly result: Uint8Array;
@@ -108,7 +117,7 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   return { kind: "command", timeMs, result, kept, changes: readChanges(reader, isEarlier) };
 }
 
-/** Changes that wait for longer. As objects they take several times the memory. */
+/** Encodes changes that stay in memory for a while, because as objects they take several times as much. */
 export function packChanges(changes: readonly Change[]): Uint8Array {
   const writer = new ByteWriter();
   writeChanges(writer, changes);

@@ -9,7 +9,7 @@ import type { StorageFaults } from "../sandbox/storage-faults.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 
 export interface MethodsHost {
-  /** Not recorded. */
+  /** The node's database itself. Writes through this handle do not enter the record for the log. */
   readonly sql: StorageFaults;
   readonly object: ReplicatedClass;
   readonly parts: Parts;

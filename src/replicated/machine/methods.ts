@@ -1,4 +1,14 @@
-/** Runs the code of a class, completely or not at all. */
+/**
+ * Runs the code of a class, completely or not at all.
+ *
+ * The leader calls `Methods` for each method, constructor and migration of a user's class. It finds or constructs the
+ * instance, and runs the code in a transaction (`Run`). If the code fails, it undoes the writes. It can't undo what the
+ * code has done to the instance's fields, so it then drops the instance too, and the next call constructs another one.
+ *
+ * Some writes could succeed here and fail on a follower, which would stop that node. Such writes are "rehearsed": the
+ * leader undoes them, and applies their record as a follower will. The functions are generators, so that the same code
+ * works with and without `await` (`Steps`).
+ */
 
 import { encodeResult, noSuchMethod } from "../codec/call-codec.ts";
 import { encodeError, encodeOutcome, maxResultBytes } from "../codec/outcome.ts";
@@ -70,17 +80,26 @@ interface Call {
 }
 
 export class Methods {
-  /** The calls of bindings by code that has returned. Their taker removes them. */
+  /**
+   * The calls that successful code has made on bindings, such as a queue's `send`. They have not left yet, because the
+   * command may fail to commit. The caller removes them from this list, and makes them after the commit.
+   */
   readonly deferred: DeferredCall[] = [];
   /** How often code has run that may write, has waited for the outside, and has called `deleteAll`. */
   readonly counts = { runs: 0, waits: 0, erasures: 0 };
-  /** Its user releases it when a record is encoded. */
+  /**
+   * Keeps the methods of other objects in this isolate from starting. The caller releases it once the record is
+   * encoded.
+   */
   readonly lock = new RunLock();
   readonly space: SpaceCheck;
   readonly journal: Journal;
   /** Whether the last command that has needed an instance got none. */
   hasFailedToConstruct = false;
-  /** For each method that has run, whether it ever went on after it had returned. A wrong no costs a second run. */
+  /**
+   * For each method that has run, whether it has ever continued after its return, as after an `await`. Such a method
+   * needs a transaction that can await. If one is wrongly taken for synchronous, its run is undone and repeated.
+   */
   private readonly goesOn = new Map<string, boolean>();
   /** Whether the next method is the first of its batch. */
   private isFirst = false;
@@ -107,7 +126,10 @@ export class Methods {
     this.isFirst = false;
   }
 
-  /** Whether a batch with this method should await from its start, because a second run would cost the instance. */
+  /**
+   * Whether a batch with this method should get a transaction that can await from its start. Otherwise a method that
+   * turns out to await is undone and runs again, for which its instance has to be dropped.
+   */
   mayAwait(method: string): boolean {
     const { object } = this.host;
     if (object.linger === undefined) return false;
@@ -237,7 +259,8 @@ export class Methods {
     this.host.sql.forget();
     const sql = new ClassSql(this.host, changes);
     let result = yield* caught(method, this.call(call, sql));
-    // A run that has lost a cursor is undone, and the next one needs none.
+    // If the rollback of a transaction has aborted a cursor of the method, its run was undone. The second run reads the
+    // rows of each query at once, so it has no cursor to lose.
     if (sql.hasLostCursor) {
       const next = Object.assign(new ClassSql(this.host, changes), { readsAhead: true });
       const again = saved === null ? args : (decodeValue(saved) as readonly unknown[]);
@@ -245,7 +268,8 @@ export class Methods {
       const seed = moment.seed.map((byte) => byte ^ 0xff);
       result = yield* caught(method, this.call({ ...call, args: again, moment: { ...moment, seed } }, next));
     }
-    // An import does not tell a lack of rowids from a full disk, and its caller gets the error.
+    // SQLite reports a lack of rowids as a full disk, and an import does not tell them apart. So its caller gets the
+    // error, and the node goes on.
     if (method !== importMethod) this.host.sql.throwIfAny();
     return result;
   }
@@ -271,7 +295,7 @@ export class Methods {
     } finally {
       // After an error without writes the instance stays, or a rate limit in its fields would reset itself by refusing.
       hasSucceeded ||= changes === "nothing" && run.context.state === "valid";
-      // The run of an instance that may wait can have taken in earlier turns, which are undone with it.
+      // The run of an instance that may wait can have taken in earlier segments, which are undone with it.
       const isUndone = !hasSucceeded && (life !== undefined || (run.hasReturned && !run.hasOnlyThrown));
       if (isUndone || sql.hasRefusedWrite || sql.hasLostCursor) this.host.object.instances.drop("undone", instance);
     }
@@ -318,7 +342,10 @@ export class Methods {
     if (this.host.runner.canAwait) yield { progress: () => 0 };
   }
 
-  /** A read that is seen to write throws. To undo the others costs more than most of them, so SQLite is asked whether there is a need. */
+  /**
+   * Runs a read. A write that `ClassSql` recognizes throws an error, and any other must be undone. To undo a
+   * transaction costs more than most reads do, so we do it only if SQLite's count of changed rows has risen.
+   */
   private *withoutEffect<Result>(steps: Steps<Result>): Steps<Result> {
     return yield* undone(steps, () => {
       const before = this.totalChanges;
@@ -464,7 +491,7 @@ export class Methods {
     };
   }
 
-  /** Ends the hold of a copy, and lets all clients connect again. */
+  /** Lets the schedules run again after a move or a restore, and makes all clients connect again. */
   private restartParts(command: CommandContext): void {
     const { parts, object } = this.host;
     parts.schedules.release();

@@ -1,4 +1,10 @@
-/** Creates the tables for schedules, effects, connections, long records and imports when the first of them gets a row. */
+/**
+ * Creates the tables for schedules, effects, connections, long records and imports when the first of them gets a row.
+ *
+ * These features of the library are called the "parts" of an object, and most objects use none of them. So each part
+ * gets a `PartTables` in place of the database. Until the first `INSERT`, it only remembers their `CREATE` statements,
+ * and returns no rows for any query.
+ */
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
@@ -17,14 +23,16 @@ export function namesPartTable({ statement }: { readonly statement: string }): b
 }
 
 /**
- * The database for statements about these tables alone. Most objects never need them.
- * Until then each statement finds no rows. The log does not create them, because 0.2.0 has them from its start. So one
- * node can have them empty while another has none.
+ * The database for statements about these tables alone. Their creation is not in the log, because a node of 0.2.0 has
+ * them from its start. So one node can have them empty while another has none.
  */
 export class PartTables implements Sql {
   /** Its owner restores it when a transaction is undone. */
   exist: boolean;
-  /** Whether they were created, if only in a transaction that was undone. To undo a definition aborts the cursors of a class. */
+  /**
+   * Whether they were created, if only in a transaction that was undone. The leader then creates them before its next
+   * batch, because undoing a `CREATE` within a call aborts the open cursors of the class.
+   */
   areNeeded = false;
   private readonly definitions: string[] = [];
   private readonly sql: Sql;

@@ -1,4 +1,11 @@
-/** Follows the entries that this node has prepared, and makes their calls of bindings when they have taken effect. */
+/**
+ * Follows the entries that this node has prepared, and makes their calls of bindings when they have taken effect.
+ *
+ * Suppose that a method writes a row and calls `env.QUEUE.send()`. The message must not leave unless the row commits,
+ * and another leader can still replace the entry. So the leader keeps the call here, and `ClassMachine` reports each
+ * applied entry. If that has the same bytes as the prepared one, its calls leave. Otherwise they are discarded, and the
+ * instance of the class is dropped, because its fields describe writes that never took effect.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { CommittedCommand } from "../../state-machine.ts";
@@ -9,7 +16,10 @@ import type { Prepared } from "./command-preparer.ts";
 import type { Journal } from "./journal.ts";
 
 export class Proposals {
-  /** The commands that this node has proposed and that call bindings, in a deploy all, by the index of their last entry. */
+  /**
+   * The proposed commands that call bindings, by the index of their last entry. While a member may run 0.2.0, it has
+   * all proposed commands.
+   */
   private readonly proposed = new Map<number, Prepared>();
   /** The entries that this node has prepared and not applied yet, by their index. */
   private ownEntries = new Map<number, Uint8Array>();

@@ -1,11 +1,18 @@
-/** Remembers the last refusal that no caller has seen, such as that of `fetch` in an alarm. */
+/**
+ * Remembers the last refusal that no caller has seen, such as that of `fetch` in an alarm.
+ *
+ * A refusal is an error that the library throws where an ordinary Durable Object would have gone on. It usually reaches
+ * the caller of the method. But an alarm or background work has no caller, so its author might never learn of it. So
+ * the node stores the last such refusal, and its status shows that for a week. Under `RAFT_STRICT` it also fails the
+ * next call.
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql, UnseenRefusal } from "../../state-machine.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 
-/** Each node has its own. */
+/** This table is not replicated, so each node has its own last refusal. */
 const table = "raft_watch_refusal";
 const shownMs = 7 * 86_400_000;
 /** A refusal in each call must not cost a row each time. */
@@ -44,12 +51,12 @@ export class Refusals {
     return true;
   }
 
-  /** For what fails no call, even in development. */
+  /** Stores and logs a warning, which fails no call even under `RAFT_STRICT`. */
   warn(method: string, reason: string): void {
     if (this.row?.failsCall !== 1 && this.add(method, reason, false)) this.object.failed(method, reason);
   }
 
-  /** In development the next call fails in its place. */
+  /** Under `RAFT_STRICT`, throws the last unseen refusal once, so that the present call fails in its place. */
   throwIfUnseen(): void {
     const { row } = this;
     if (row?.failsCall !== 1 || !this.object.isStrict) return;

@@ -1,4 +1,16 @@
-/** One run of a method, in its phases: start the code, await it, let its other work end, check it, and leave. */
+/**
+ * One run of a method, in its phases: start the code, await it, let its other work end, check it, and leave.
+ *
+ * The leader runs a method of a user's class in a transaction, and the log gets the rows that it has changed. So we
+ * must know when the method has ended, and its return does not show that. Suppose that it calls `void this.save()`,
+ * which writes after an `await`. If the run ended with the return, that write would become a part of the next call, or
+ * would be lost. So a run lasts until the code has stopped using the storage, and only then records the changes.
+ *
+ * A "wrapped" class is an ordinary Durable Object class that was passed to `replicate()`. Its calls may wait for the
+ * outside, and each "segment", the code between two waits, is one run. A "refusal" is an error that the library throws
+ * where an ordinary ("plain") Durable Object would have gone on, as for `fetch` in a method that may not wait. The
+ * functions here are generators, so that the same code works with and without `await` (`Steps`).
+ */
 
 import type { ConstructorSql } from "../instance/constructor-sql.ts";
 import type { Instance } from "../instance/instances.ts";
@@ -21,24 +33,32 @@ import { lifeOf } from "../sandbox/life-of.ts";
 export interface RunOptions {
   readonly code: Code;
   readonly instance: Instance;
+  /** The time that `Date.now()` shows to the code, and the seed of its random numbers. */
   readonly moment: Moment;
   readonly sql: ClassSql;
+  /** What the code may change: nothing in a read, rows in a call, and also the tables in a migration. */
   readonly changes: Scope["changes"];
   readonly command?: CommandContext | undefined;
-  /** Missing for a read. */
+  /** The time from which the code's alarms count. Missing for a read, which can't set any. */
   readonly clock?: Clock | undefined;
-  /** For a constructor. */
+  /** Given when the code is a constructor. It filters the SQL that the constructor repeats on each instance. */
   readonly setup?: ConstructorSql | undefined;
 }
 
-/** Code around a transaction keeps the time of its turn for so many idle microtasks. Each transaction pays for them twice. */
+/**
+ * A wrapped class's code is woken twice for each `storage.transaction()`: for the callback, and for the code after it.
+ * Both times it should see the same `Date.now()` as the rest of its segment, so `wake` replaces the globals again. It
+ * restores them when this many microtasks have passed without a use of the storage. The number is small, because each
+ * transaction waits for them twice.
+ */
 const wokenMicrotasks = 100;
 
 /**
- * One execution of the code of a class: a method, a constructor, a migration, or a later turn of a wrapped class.
+ * One execution of the code of a class: a method, a constructor, a migration, or a later segment of a wrapped class.
  * `Methods` and `Journal` create a run with a `ClassSql` of its own, and use it once. They take its `steps`, or call
- * `now` for a single use of the storage in a lazy turn. The caller owns the transaction around the run, and decides
- * from the outcome and the public fields whether to keep the changes and the instance.
+ * `now` for a single use of the storage by code that has resumed without the library seeing it (a lazy segment). The
+ * caller owns the transaction around the run, and decides from the outcome and the public fields whether to keep the
+ * changes and the instance.
  *
  * `scope` is what the code reaches through its `ctx`, and `context` identifies its asynchronous work. A run can't see
  * pending microtasks, so it counts the uses of the scope and the promises of the storage to tell whether the code is
@@ -48,8 +68,8 @@ const wokenMicrotasks = 100;
  *   the code may reach the outside. It restores them before other objects can run, and when it ends in any way.
  * - Work that a method starts and does not await belongs to its run. A run that can await lets such work end before it
  *   returns or throws, because the work would otherwise write into the next call.
- * - A run succeeds only after `check`, which records the changed rows. In a strict or wrapped class, a refusal fails
- *   that check even if the code has caught it.
+ * - A run succeeds only after `check`, which records the changed rows. In a wrapped class, or under `RAFT_STRICT`, a
+ *   refusal fails that check even if the code has caught it.
  * - A failure of the storage fails the run, whatever the code has made of it, because other nodes would have another
  *   result.
  * - After the end, `context.state` tells code that resumes late whether its run was valid, has failed or was abandoned.
@@ -58,26 +78,43 @@ export class Run {
   readonly options: RunOptions;
   /** Whether the code has returned or thrown. */
   hasReturned = false;
-  /** Stays with all code that the method starts. */
+  /**
+   * The run's entry in the async context. Callbacks and promises that the code starts inherit it, so the library can
+   * tell which run they belong to, even after its end.
+   */
   readonly context: MethodRun;
-  /** Whether the code has gone on after it had returned. */
+  /**
+   * Whether the code has returned a promise, or has left work that continued after the return. `Methods` remembers
+   * that, and gives the next call of the method a transaction that can await from its start.
+   */
   goesOn = false;
   hasWritten = false;
-  /** Whether the code has thrown an error of its own before it had any effect, so that nothing is undone. */
+  /**
+   * Whether the code has thrown an error of its own before it wrote or called anything, as a check of its arguments
+   * does. No write is undone then, so the instance's fields still fit the rows, and the instance can stay.
+   */
   hasOnlyThrown = false;
-  /** The first thing that a plain object would have allowed. */
+  /** The error of the run's first refusal, even if the code has caught it. Null if there was none. */
   refusal: Error | null = null;
-  /** Only a wrapped class has them. */
+  /** Tracks which writes stay if the code calls `ctx.abort()`. Undefined unless the class is wrapped. */
   readonly commits: CommitPoints | undefined;
   private readonly host: MethodsHost;
   private readonly scope: Scope;
   private readonly unawaited: UnawaitedWork;
   private readonly observer: WorldObserver;
-  /** The work that a read leaves behind has no effect, unless it sets up the instance. */
+  /**
+   * Whether the run waits for work that the code starts and does not await. A read need not, because it can't write, so
+   * such work has no effect. A constructor does even if it runs for a read, because such work sets up the instance.
+   */
   private readonly ownsWork: boolean;
+  /** How often the code has used its scope. While this grows, the code is still at work. */
   private uses = 0;
+  /**
+   * How many promises and timers the code has received. Without any, it is not expected to continue after its return.
+   */
   private promises = 0;
   private hasAwaited = false;
+  /** Whether a timer with a delay is refused, because the run can't last until it fires. */
   private refusesDelays: boolean;
   private ending: MethodRun["state"] = "failed";
   private leaveWorld = (): void => undefined;
@@ -129,7 +166,9 @@ export class Run {
     }
   }
 
-  /** Runs one use of the storage by code that has resumed unseen, and leaves the globals alone. */
+  /**
+   * Runs one use of the storage by code that has resumed without the library seeing it. The globals stay as they are.
+   */
   now(): void {
     const { overflow } = this.host.recorder;
     this.resume();
@@ -145,7 +184,11 @@ export class Run {
     }
   }
 
-  /** A turn finds the connection as the last one has left it, for as long as any code of the instance can be waiting. */
+  /**
+   * Restores the state of SQLite's connection, such as `last_insert_rowid()`, that the previous segment of a wrapped
+   * class has left. Code that continues after a wait expects to find it. A new call gets it too, for as long as any
+   * code of the instance can be waiting.
+   */
   private resume(): void {
     const { instance, sql, command, moment } = this.options;
     const life = lifeOf(instance);
@@ -180,7 +223,8 @@ export class Run {
       const isAtWork = this.promises > 0 && this.ownsWork;
       this.goesOn ||= isAtWork;
       if (!isPromise(value) && (isAtWork || this.host.runner.canAwait)) {
-        // Classes of 0.2.0 can reach the outside from such code.
+        // Under 0.2.0, work that a method had left behind could use timers and `fetch` after the call, and classes rely
+        // on that. So this stays allowed, unless the method has used a promise of the storage.
         this.refusesDelays &&= isAtWork;
         if (!isAtWork) this.leaveWorld();
         const { length } = sql.deferred;
@@ -191,7 +235,7 @@ export class Run {
   }
 
   private *awaitResult(returned: PromiseLike<unknown>): Steps<unknown> {
-    // The query of a library can begin in its `then`.
+    // A query builder can start its query only when `then` is called, so that must happen as code of this run.
     const promise = runAs(this.context, () => Promise.resolve(returned));
     promise.catch(() => undefined);
     this.goesOn = true;
@@ -208,7 +252,11 @@ export class Run {
     if (this.promises > 0) refuseWaitingSections(this.scope);
   }
 
-  /** Runs the transactions and locks that a class that may wait has requested. Its code can resume unseen at any event, so the scope stays. */
+  /**
+   * Runs the callbacks that a wrapped class has passed to `storage.transaction()` and `blockConcurrencyWhile`. That
+   * takes several events, and other code of the class can resume in any of them without the library seeing it. So the
+   * scope stays available to the class until all have run.
+   */
   private *transact(): Steps<void> {
     const [{ object, capture }, { sql, instance }, { commits }] = [this.host, this.options, this];
     const life = lifeOf(instance);
@@ -240,7 +288,7 @@ export class Run {
     }
   }
 
-  /** Lets the code go on in a later event of its turn, with the same time and new random numbers. */
+  /** Lets the code go on in a later event of its segment, with the same time and new random numbers. */
   private *wake(wake: () => void): Steps<void> {
     const { object } = this.host;
     const leave = openRun({
@@ -267,7 +315,11 @@ export class Run {
     return yield { event };
   }
 
-  /** Only the next event shows that the code has come to its end. */
+  /**
+   * Keeps the scope available until the next event, or until `until` settles. No count of idle microtasks proves that
+   * the code has ended, but the next event comes only when all microtasks have run. Other objects can run before that
+   * event, so the real globals are restored first.
+   */
   private *linger(until?: Promise<unknown>): Steps<void> {
     const { linger } = this.host.object;
     if (linger === undefined) return void (yield { progress: this.progress });
@@ -324,7 +376,8 @@ export class Run {
     if (!canAwait && this.ending !== "valid") runAs(this.context, () => dropCalls(sql.deferred));
     this.leave();
     this.unawaited.end();
-    // Whatever the method has made of it, the other nodes have another result.
+    // The storage of this node has failed. The method may have caught that error, but its result would then differ from
+    // that on any other node, so the run fails.
     if (sql.failure !== null) throw sql.failure;
     sql.close();
   }

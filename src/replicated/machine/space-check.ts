@@ -1,4 +1,10 @@
-/** Refuses a method whose writes do not fit into the members' storages, which only its run can show. */
+/**
+ * Refuses a method whose writes do not fit into the members' storages, which only its run can show.
+ *
+ * The size of a command says nothing about how much its method writes. So the leader runs the method, measures how the
+ * database has grown, and has `Methods` undo the call if the members lack the space for that. The last few percent of a
+ * storage are a "reserve", which keeps deletions and the library's own records possible.
+ */
 
 import type { FreeSpace } from "../../state-machine.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";

@@ -1,8 +1,10 @@
 /**
  * Selects the waiting changes that a use of the key-value API can see.
  *
- * Each use of the storage in a lazy turn repeats what is not applied yet. A `get`, `put` or `delete` needs only the last change of its
- * keys, so a loop of these takes linear time.
+ * When the code of a class from `replicate()` resumes without the library seeing it, each use of the storage gets a
+ * transaction that is undone (`LazySegment`). `Journal` begins each of those by repeating the changes that are not
+ * applied yet, so a loop would take quadratic time. But a `get`, `put` or `delete` needs only the last change of its
+ * keys. With this selection, a loop of these takes linear time.
  */
 
 import { decodeValue } from "../codec/values.ts";

@@ -1,4 +1,9 @@
-/** One statement of a record, with its bindings. */
+/**
+ * One statement of a record, with its bindings.
+ *
+ * A record is what the log has for one call or migration: the list of statements by which every node gets the same rows
+ * as the leader.
+ */
 
 import type { Value } from "../../sql/insert-rows.ts";
 import { encodeValue } from "../codec/values.ts";
@@ -9,7 +14,10 @@ export interface Change {
   readonly bindings: Uint8Array;
   /** How it failed (`failureOf`). Only 0.2.0 and `RowCapture.redefine` record statements that failed. */
   readonly failure: string | null;
-  /** Whether the rows after it are those that the class has seen. Only the leader has this, and not the log. */
+  /**
+   * Set on the last statement if the log gets statements in place of rows (`withSamples`). When the leader tries them
+   * out, it returns whether they have left the rows that the class has seen. It is not part of the log.
+   */
   readonly isSame?: (() => boolean) | undefined;
 }
 

@@ -1,4 +1,14 @@
-/** Keeps the pragmas that a class sets to its call or its instance: on the node's connection they would stay, and reach no other node. */
+/**
+ * Imitates the pragmas that a class sets, for the length of its call or the life of its instance.
+ *
+ * A migration often runs `PRAGMA foreign_keys = OFF` before it rebuilds a table. We can't pass that to SQLite. The
+ * class shares the connection with its node, where the setting would outlast the call, and no other node would have it.
+ * So `ClassSql` gives each such pragma to this class, which only stores its value. It then puts statements with the
+ * same effect around each write or definition (`CREATE`, `ALTER`, `DROP`) of the class. Those are its "frame".
+ *
+ * A "wrapped" class was written for an ordinary ("plain") Durable Object, where a pragma lasts until the object
+ * restarts. So it keeps its pragmas from one call to the next.
+ */
 
 import { type ForeignKey, keyIndexes } from "../../sql/definitions.ts";
 import type { Value } from "../../sql/insert-rows.ts";
@@ -10,7 +20,7 @@ import { type Statement, tableAfter } from "./statement.ts";
 import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
-/** The statements that every node runs before and after a definition. */
+/** The statements that run before and after one of the class. Around a definition, every node runs them. */
 export interface Frame {
   readonly before: readonly string[];
   readonly after: readonly string[];
@@ -19,25 +29,29 @@ export interface Frame {
 const defaults = { foreign_keys: true, defer_foreign_keys: false, legacy_alter_table: false };
 type Name = keyof typeof defaults;
 
-/** What the later calls of a wrapped class take over. */
+/** The pragmas that stay with the instance of a wrapped class, and so apply to its later calls. */
 export type LastingPragmas = { [Kept in Exclude<Name, "defer_foreign_keys">]?: boolean };
 
-/** What each use of the storage in a lazy turn leaves to the next one. */
+/** The pragmas that one statement leaves to the next, when each has a transaction of its own (`LazySegment`). */
 export interface SegmentPragmas {
   readonly values: Readonly<typeof defaults>;
   readonly isUncommitted: boolean;
 }
 
-/** A trigger ends a statement with this and the name of the parent, where the action of a foreign key would change a row. */
+/**
+ * Where we can't skip the action of a foreign key, such as `ON DELETE CASCADE`, a trigger aborts the statement instead.
+ * Its error has this prefix and the name of the parent table, by which `refuseAction` recognizes it.
+ */
 const actionMark = "raft_action_for ";
 /** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
 let explained = 0;
 
 /**
- * SQLite ignores `foreign_keys = OFF` within a transaction, and each call is one. So the checks are deferred and then discarded,
- * and triggers skip the actions.
+ * The pragmas of one run of a class's code. SQLite ignores `foreign_keys = OFF` within a transaction, and each call is
+ * one. So we defer the checks and then discard them, and temporary triggers skip the actions of foreign keys.
  *
- * A pragma takes effect at once. Only `lasting` carries it beyond the turn, and it takes no `OFF` that a plain object ignores.
+ * A pragma takes effect at once. Only `lasting` carries it beyond the run. It does not take an `OFF` that a plain
+ * object would have ignored because it had an open transaction.
  */
 export class ClassPragmas {
   /** Whether checks have been deferred, so that they are due at the end of the call. */

@@ -1,4 +1,11 @@
-/** Finds the columns whose values a trigger can see changed. */
+/**
+ * Finds the columns whose values a trigger can see changed.
+ *
+ * The library's triggers note the key of each changed row, so that other nodes get that row. Suppose that the key is
+ * the text `007`, and that an indexed numeric column of another table refers to it. SQLite then converts the key while
+ * it looks for the referring rows, and our trigger would note the number 7. So `watched-schema.ts` refuses or specially
+ * handles such columns, and `searched-keys.ts` adds no index that would cause this.
+ */
 
 import { affinityOf } from "../../sql/exact.ts";
 import { folded } from "../../sql/tokens.ts";

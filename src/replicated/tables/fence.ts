@@ -1,4 +1,12 @@
-/** Keeps the SQL of a class away from its node, which shares a database and a transaction with it. */
+/**
+ * Keeps the SQL of a class away from its node, which shares a database and a transaction with it.
+ *
+ * The Raft log is in the same SQLite database as a user's tables. A `DROP TABLE` with one of our names would destroy
+ * it, `OR ROLLBACK` would undo other calls, and some pragmas would stay with the node's connection. So each statement
+ * of a class passes `withinFence`, which refuses those. It also rewrites two kinds: a query of the schema finds only
+ * the class's tables, and a trigger of the class gets a condition that keeps it from running when a node applies the
+ * log.
+ */
 
 import { isOwnName } from "../../sql/own-names.ts";
 import { literal } from "../../sql/table-shape.ts";
@@ -7,15 +15,20 @@ import type { Sql } from "../../state-machine.ts";
 import { withClassTablesOnly } from "./own-schema.ts";
 import { beginOf, createsTrigger, type Statement } from "./statement.ts";
 
-/** Has a row while a node repeats changes. `deleting` and `indexes` are explained in `watched-schema.ts`. */
+/**
+ * This table has a row while a node applies changes from the log, which switches the class's triggers off. Its columns
+ * `deleting` and `indexes` are explained in `watched-schema.ts`.
+ */
 export const modeTable = "raft_watch_mode";
 const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
 
-/** The name of what a statement changes follows one of these. SQLite also takes a string there. */
+/**
+ * The words that can precede the name of something that a statement changes. SQLite also takes a string as such a name.
+ */
 const beforeNames = new Set(
   "into update from table index trigger view on to references exists . replace ignore fail abort rollback".split(" "),
 );
-/** They would stay with one node's connection, and change what its statements do. */
+/** Pragmas that a class may not set. They would stay with one node's connection, and change what its statements do. */
 const settings = new Set([
   "case_sensitive_like",
   "ignore_check_constraints",

@@ -1,4 +1,11 @@
-/** Reads the rows whose keys the triggers have noted, as edits for the other nodes. */
+/**
+ * Reads the rows whose keys the triggers have noted, as edits for the other nodes.
+ *
+ * While a user's method runs on the leader, triggers write a "note" for each change of a row: its table, its key, and
+ * whether it was added, removed or updated. One row can have many notes. When the method has ended, `RowCapture` calls
+ * `readEdits`, which groups the notes by key, and reads each row once as it is then. The result lists the rows to
+ * delete, insert and update in each table.
+ */
 
 import { notesTable } from "../../sql/own-names.ts";
 import { compareKey, listed, quoted, toRead } from "../../sql/table-shape.ts";
@@ -12,7 +19,7 @@ import { noted, type WatchedSchema, type WatchedTable } from "./watched-schema.t
 
 /** Up to so many notes, JavaScript groups them faster than SQLite sets up its temporary tables. */
 const fewNotes = 100;
-/** New rows become statements whenever they have more values than this. */
+/** New rows are encoded as statements whenever they have more values than this, because those take far less memory. */
 const manyValues = 10_000;
 
 interface Note {
@@ -81,7 +88,7 @@ function readNotes(sql: Sql, table: WatchedTable, count: number): readonly Note[
     readExact(sql, [{ name: what, affinity: "other" }, ...keys], `FROM ${notesTable} WHERE number = ? ${end}`, [
       table.number,
     ]);
-  // Other keys can be equal for SQLite only.
+  // Only numbers are grouped in JavaScript. Other keys can be equal for SQLite alone, as under `COLLATE NOCASE`.
   const mayBeNumbers = keys.length === 1 && keys[0]?.affinity === "numeric";
   const all = count <= fewNotes && mayBeNumbers ? read("what", "") : null;
   if (all?.every(([, key]) => typeof key === "number") === true) {

@@ -1,18 +1,36 @@
-/** Keeps the cursors that the code of a class has opened during one call, so that none stays open after it. */
+/**
+ * Keeps the cursors that the code of a class has opened during one call, so that none stays open after it.
+ *
+ * A user's method can read the first row of a query and return. The statement then stays open on the node's connection,
+ * and SQLite refuses to drop any table, as a snapshot or a migration must. Some runtimes have no way to close a cursor.
+ * So `ClassSql` registers each cursor here, and `close` ends the remaining ones by reading them to their end, or by
+ * making them fail.
+ */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import type { Runner } from "../base/steps.ts";
 import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 
-/** Without `close`, only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
+/**
+ * In a runtime whose cursors have no `close`, only the end of its rows or an error closes one. We read up to this many
+ * rows to reach the end, and then make the cursor fail.
+ */
 const manyUnreadRows = 10_000;
-/** One that reads no table any more can't fail, and may have no end. */
+/**
+ * A cursor that reads no table any more can't be made to fail, and may have no end. We give up after this many rows.
+ */
 const maxUnreadRows = 1_000_000;
 
-/** The platform's cursors are faster, but do not show their end, so each is kept until the call is over. */
+/**
+ * The class gets the platform's own cursors for this many queries of a call. They are faster than ours, but do not show
+ * when they have ended, so each stays in memory until the call is over.
+ */
 const manyCursors = 1000;
 
-/** Each cursor with more rows halves it for the next ones, so all of them together hold twice as much. */
+/**
+ * How much one cursor reads ahead. Each cursor that has more rows halves the limit for the next ones, so all of them
+ * together buffer at most twice as much.
+ */
 const maxAheadBytes = 16_000_000;
 
 type Unfinished = Pick<ReadCursor<SqlRow>, "abandon" | "readAhead">;

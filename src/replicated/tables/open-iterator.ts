@@ -1,4 +1,9 @@
-/** Iterators that behave like those of the platform's storage. */
+/**
+ * Iterators that behave like those of the platform's storage.
+ *
+ * A class can take the first rows of a cursor or a list, leave its loop, and read on later. A generator would be closed
+ * by then, so the library's own cursors and lists use this iterator.
+ */
 
 /** `Iterator.prototype`, which has methods such as `take`. */
 const helpers = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;

@@ -1,4 +1,10 @@
-/** Checks deferred foreign keys at the end of a call, and like SQLite tolerates the violations that were there before. */
+/**
+ * Checks deferred foreign keys at the end of a call, and like SQLite tolerates the violations that were there before.
+ *
+ * SQLite checks a deferred foreign key when its transaction commits. The leader undoes the transaction of each call
+ * before it proposes the changes, so that check would never happen. Instead it counts the "orphans", the rows whose
+ * parent is missing, and fails a call that has added any.
+ */
 
 import { quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";

@@ -1,4 +1,10 @@
-/** Hides the tables of the library and the platform from code that lists all tables, to empty or to compare them. */
+/**
+ * Hides the tables of the library and the platform from code that lists all tables, to empty or to compare them.
+ *
+ * A user's class shares its database with the Raft log. Code that reads `sqlite_schema` to drop or compare all tables
+ * would find ours, and fail on them. So each statement of a class is rewritten here before it runs, with a filter on
+ * `sqlite_schema` and `pragma_table_list`.
+ */
 
 import { isOwnNameIn } from "../../sql/own-names.ts";
 import { literal } from "../../sql/table-shape.ts";

@@ -1,4 +1,12 @@
-/** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
+/**
+ * Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more.
+ *
+ * One `DELETE` can run triggers, whose statements run further triggers and the "actions" of foreign keys, such as
+ * `ON DELETE CASCADE`. `RowCapture` must know beforehand which tables may change, to watch those. `repeatable.ts` must
+ * know whether the statement could do something else on another node. SQLite tells neither, so these functions follow
+ * the names in the statement through the schema. A "parent" is a table that a foreign key refers to, and a "search" is
+ * a full-text index.
+ */
 
 import { shadowEnds } from "../../sql/definitions.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";

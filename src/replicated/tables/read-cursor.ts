@@ -1,8 +1,13 @@
 /**
- * The rows that a statement has returned, read ahead: as long as some are not, SQLite can't end a transaction.
+ * A cursor that reads the rows of a statement ahead, because SQLite can't end a transaction while some are unread.
  *
- * A call that catches an error of `transactionSync` while it reads a cursor can run twice. Like a migration, the second run
- * reads each statement's rows at once, up to 16 MB. It misses later changes of those rows, and a longer cursor throws.
+ * The platform's cursors read their rows on demand. A class can leave one unfinished, as with `INSERT … RETURNING`
+ * whose result it ignores, but the library has to undo the call's transaction afterwards. So `ClassSql` gives the class
+ * this cursor wherever the statement has to end early. It keeps the rows in memory, within limits.
+ *
+ * A call that catches an error of `transactionSync` while it reads a cursor can run twice. Like a migration, the second
+ * run reads each statement's rows at once, up to 16 MB. It misses later changes of those rows, and a longer cursor
+ * throws.
  */
 
 import type { SqlRow, SqlValue } from "../../state-machine.ts";
@@ -10,7 +15,10 @@ import { openIterator } from "./open-iterator.ts";
 
 /** What a value takes beside its text or bytes. */
 const slotBytes = 48;
-/** What the cursors of one call keep together. Each may have `minBytes`, because the class need not read the others. */
+/**
+ * The most bytes that all cursors of one call keep in memory together. Beyond it, a new cursor may still keep
+ * `minBytes`, because the class may never read the earlier ones.
+ */
 const maxUnreadBytes = 32_000_000;
 const minBytes = 64_000;
 
@@ -47,7 +55,7 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   /** Called when the platform's cursor has no more rows. */
   onEnd: (() => unknown) | null = null;
   private readonly cursor: SqlStorageCursor<Row>;
-  /** The next one is the last. */
+  /** The rows that were read ahead, in reverse order, so that `pop` returns the next one. */
   private readonly rows: SqlValue[][] = [];
   private readonly unread: UnreadRows;
 

@@ -1,4 +1,11 @@
-/** Decides whether the log may have the statements of a class in place of the rows that they have changed. */
+/**
+ * Decides whether the log may have the statements of a class in place of the rows that they have changed.
+ *
+ * The log usually has the changed rows, because a statement can give other results on another node. But one `UPDATE`
+ * can change more rows than the log can take. For such a call, `RowCapture` asks `repeatable` whether all its
+ * statements are safe to run on every node. They are not if they use chance or the clock, or if their outcome can
+ * depend on anything in which the nodes may differ.
+ */
 
 import { rebuilding } from "../../sql/definitions.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
@@ -21,10 +28,10 @@ export interface Written {
 /** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
 export const statementsMark = "SELECT 'raft_statements'";
 
-/** A loop repeats a few statements. */
+/** How many checked texts are cached. A loop repeats a few of them many times. */
 const maxLoopTexts = 64;
 
-/** The order in which they visit their rows does not matter. */
+/** Whether all these statements are deletions, for which the order in which they visit their rows does not matter. */
 export function onlyDeletes(last: Written | null): boolean {
   for (let written = last; written !== null; written = written.before) {
     if (!written.isDeletion) return false;

@@ -1,9 +1,16 @@
 /**
  * Finds the rows that statements change, whatever computes them, and records them for the other nodes.
  *
- * It uses triggers, so statements behave as SQLite's do on tables with triggers. That can change the order in which an
- * `UPDATE` visits rows, undo all rows of a statement that fails on a type or in a cascade, and affect `REPLACE` in a table
- * that refers to itself. Unlike in SQLite, no cascade of `DROP TABLE` runs the triggers of that table.
+ * Only the leader runs a user's method. Suppose that it executes `UPDATE seats SET code = random() WHERE id = 7`. If
+ * the log had that statement, each node would store another code. So triggers write the key of each changed row into a
+ * side table. Such an entry is a "note". When the method has ended, `record` reads the noted rows, and adds statements
+ * that store exactly these values to the "record", which is the list of changes that goes into the log. `ClassSql`
+ * passes each write and each "definition" (`CREATE`, `ALTER`, `DROP`) of the class through here, and every node calls
+ * `repeat` with a committed record.
+ *
+ * Because of the triggers, statements behave as SQLite's do on tables with triggers. That can change the order in which
+ * an `UPDATE` visits rows, undo all rows of a statement that fails on a type or in a cascade, and affect `REPLACE` in a
+ * table that refers to itself. Unlike in SQLite, no cascade of `DROP TABLE` runs the triggers of that table.
  */
 
 import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../sql/definitions.ts";
@@ -45,46 +52,73 @@ import {
   type WatchedTable,
 } from "./watched-schema.ts";
 
-/** What has happened since the last record of rows. */
+/** The writes of the class that `record` has not yet turned into changes for the log. */
 interface Open {
+  /** The counter of each table with `AUTOINCREMENT` before these writes. */
   readonly sequences: ReadonlyMap<string, string | null>;
+  /** The number of rows in the table of notes. The first row is only a switch: the triggers work while it exists. */
   readonly notes: number;
+  /** The latest statement, linked to the earlier ones. They are kept in case the rows are too many for the log. */
   readonly last: Written | null;
-  /** The size of these statements in the log. Beyond `maxChangeBytes` they are not kept, because only rows could fit. */
+  /**
+   * The size that these statements would have in the log. Beyond `maxChangeBytes` they can't take the place of the
+   * rows, so they are no longer kept.
+   */
   readonly bytes: number;
-  /** The latest texts that `bytes` includes, each with the copy that its statements share. */
+  /**
+   * The latest SQL texts that `bytes` includes. A loop repeats one text with other bindings, and the log has it only
+   * once. So it is counted once, and its statements share the copy in this map.
+   */
   readonly texts: BoundedMap<string, string>;
   /**
-   * Whether a new row may have replaced one with its key. No trigger can tell: SQLite computes the rowid once for the triggers before
-   * an insert, and again for the row.
+   * Whether a statement may have used `REPLACE`, so that a new row may have replaced one with its key. The other nodes
+   * must then delete each new key before they insert it. A trigger can't find out whether that has happened, because
+   * SQLite computes the rowid once for the triggers before an insert, and again for the row.
    */
   readonly mayReplace: boolean;
 }
 
-/** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
+/**
+ * One `DELETE` can change a million rows, and is far shorter than their keys. So beyond this many notes, the log gets
+ * the statements in place of the rows, provided that they do the same on every node (`repeatable`).
+ */
 const manyNotes = 10_000;
+/** The assumed size of a noted row that has not been read yet. */
 const usualRowBytes = 200;
 const maxTexts = 64;
 const maxRowid = String(2n ** 63n - 1n);
-/** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
+/**
+ * SQLite reports a table with `AUTOINCREMENT` that has run out of rowids as a full disk. `isOutOfRowids` tells the two
+ * apart, but by then the failed statement is undone. So any rowid from this one on counts as exhausted, because one
+ * statement can count from here to the last rowid, with rows that it ignores or deletes again.
+ */
 const highRowid = 2n ** 63n - 2n ** 32n;
 const lastRowidMark = "raft_has_the_last_rowid";
 
 /**
- * Triggers note the key of each changed row in a table, so that whatever SQLite undoes loses its notes, too. At the end the rows
- * with these keys are read as they are then. This knows nothing of methods: it only needs `save` to be called for transactions.
+ * The notes are rows of a table, so a statement or a transaction that SQLite undoes loses its notes too. `record` reads
+ * the rows with the noted keys as they are at the end, however often they have changed. This class knows nothing of
+ * methods. Its owner only has to call `save` at the start of each transaction, so that the fields here are undone with
+ * it.
  */
 export class RowCapture {
-  /** Whether the class has had a virtual table, if only in a transaction that was undone. */
+  /**
+   * Whether the class has had a virtual table, such as a full-text index (a "search"), if only in a transaction that
+   * was undone. `Runner` then needs an extra step to undo a transaction.
+   */
   hasHadSearches = false;
   /** How many records have statements in place of rows. The leader must repeat such a record before it proposes it. */
   statementRecords = 0;
-  /** Whether a member may run 0.2.0. It has no triggers, so it could plan statements differently. */
+  /**
+   * Whether a member of the group may still run 0.2.0. That release has none of our triggers, so SQLite could choose
+   * another plan there, and visit the rows of a statement in another order. Only deletions then go to the log as
+   * statements.
+   */
   isInDeploy = false;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
-  /** Null while the library's triggers may not fit the tables. */
+  /** The tables of the class as they were last read. Null after a definition, which our triggers may no longer fit. */
   private watched: WatchedSchema | null = null;
   /**
    * During a migration, the only tables that have the library's triggers; otherwise null. Each definition removes all triggers,
@@ -92,10 +126,13 @@ export class RowCapture {
    */
   private only: readonly WatchedTable[] | null = null;
   private open: Open | null = null;
-  /** Whether the triggers note changes. A node that has only followed needs none of those. Null: they stay as they were found. */
+  /**
+   * Whether the tables have the triggers that write notes. Only a leader needs those, so a node creates them when it
+   * first leads. Null until this is decided after a start: the triggers then stay as they were found.
+   */
   private isNoting: boolean | null = null;
 
-  /** @param sql is not recorded */
+  /** @param sql the node's database itself, whose statements do not enter the record */
   constructor(sql: Sql, recorder: Recorder) {
     this.sql = sql;
     this.recorder = recorder;
@@ -135,7 +172,7 @@ export class RowCapture {
     return schema;
   }
 
-  /** Changes with each write. */
+  /** A text that changes with each write. Compare two of them to learn whether the class has written in between. */
   get mark(): string {
     return `${this.recorder.length} ${this.open?.notes ?? 1}`;
   }
@@ -227,7 +264,8 @@ export class RowCapture {
 
   /** Runs a statement that changes definitions, which every node repeats. */
   define<Result>({ text, tokens }: Statement, values: readonly Value[], frame: Frame, run: () => Result): Result {
-    // The limits of rows begin anew with each record.
+    // Each definition records the rows before it, and the limits of rows apply to each such part. So the total is
+    // checked here.
     if (this.recorder.bytes > maxChangeBytes) throw new WroteTooMuch("It");
     this.lastWrite.hold();
     this.record(false);
@@ -354,7 +392,11 @@ export class RowCapture {
     for (const search of this.watch().searches) sql.exec(rebuilding(search));
   }
 
-  /** A node deletes and inserts a row whose unique values change, and searches its children for that. The class's statement did not. */
+  /**
+   * Returns the statements that store these edits. They change a row's unique values by deleting and inserting it, and
+   * SQLite then searches the rows that refer to it, which the class's own statement did not need. Without an index each
+   * search reads a whole table. So for many rows, the statements create temporary indexes on the foreign keys.
+   */
   private storing(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
     const changes = statementsOf(edits, schema, indexes);
     const large = edits.filter((one) => countInserted(one) >= minIndexedRows).map(({ table }) => table);
@@ -406,7 +448,11 @@ export class RowCapture {
     return this.sql.exec<{ notes: number }>(`SELECT max(rowid) AS notes FROM ${notesTable}`).toArray()[0]?.notes ?? 0;
   }
 
-  /** Lists all keys of a table in front of the notes, where they do not count. */
+  /**
+   * `REPLACE` can delete rows that no trigger notes. To find those, this function lists all keys of the table before
+   * the statement, and `noteMissing` looks for them afterwards. The list has negative rowids, so it does not count as
+   * notes.
+   */
   private listKeys({ name, number, key }: WatchedTable): void {
     const position = `(SELECT min(min(rowid), 0) FROM ${notesTable}) - row_number() OVER ()`;
     this.lastWrite.hold();
@@ -425,7 +471,10 @@ export class RowCapture {
     this.sql.exec(`DELETE FROM ${notesTable} WHERE ${isListed}`);
   }
 
-  /** SQLite draws the rowids of a table that has the highest one. */
+  /**
+   * Whether an insert may have got a random rowid, as SQLite chooses one when a table has the highest possible rowid.
+   * The same statement would then store another row on each node.
+   */
   private mayHaveDrawnRowids({ tables }: WatchedSchema): boolean {
     const finds = (source: string): boolean =>
       this.sql.exec(`SELECT 1 FROM ${source} = ${maxRowid} LIMIT 1`).toArray().length > 0;
@@ -438,7 +487,10 @@ export class RowCapture {
     return finds(`${notesTable} WHERE k0`) || tables.some(hasHighest);
   }
 
-  /** SQLite refuses to drop a column that a trigger names. A snapshot's triggers are there only in transactions that are undone. */
+  /**
+   * Drops the library's triggers before a definition, because SQLite refuses to drop a column that a trigger names.
+   * That includes the triggers of a snapshot that is being sent, which exist here only in transactions that are undone.
+   */
   private unwatch(): void {
     this.watched = null;
     this.only = [];
@@ -455,7 +507,10 @@ export class RowCapture {
     for (const { name } of triggers) this.sql.exec(`DROP TRIGGER ${quoted(name)}`);
   }
 
-  /** An insert moves the counter of its table by itself, and one that was deleted again does not. */
+  /**
+   * Returns the statements that give the other nodes the same counters of `AUTOINCREMENT`. The edits alone would not:
+   * if the class has inserted a row and deleted it again, its counter has moved, but no other node inserts that row.
+   */
   private sequences({ sequences: before }: Open, edits: readonly TableEdits[]): readonly Change[] {
     const hasInserts = (name: string): boolean =>
       edits.some((one) => one.table.name === name && countInserted(one) > 0);

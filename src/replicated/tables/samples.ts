@@ -1,4 +1,11 @@
-/** Lets the leader find out whether statements store the same rows when they are repeated. */
+/**
+ * Lets the leader find out whether statements store the same rows when they are repeated.
+ *
+ * If a call changes too many rows for the log, the log gets its statements instead (`repeatable.ts`). Their text can't
+ * prove that they give the same rows again. So the leader keeps a sample of the changed rows, undoes the call, runs the
+ * statements as a follower will, and compares. A difference fails the call before it reaches the log. The sample is
+ * chosen among the "notes", which are the keys that triggers have listed for the changed rows.
+ */
 
 import { notesTable } from "../../sql/own-names.ts";
 import { compareKey, quoted, toRead } from "../../sql/table-shape.ts";
@@ -8,9 +15,15 @@ import type { Sql } from "../../state-machine.ts";
 import type { Change } from "./recorder.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
-/** Another plan or another input changes a large share of the rows, and to compare all would take longer than the call. */
+/**
+ * At how many positions the notes are sampled. A few are enough, because another query plan or another input changes a
+ * large share of the rows. To compare all would take longer than the call.
+ */
 const sampledNotes = 64;
-/** Statements make their notes in short cycles, so neighbours are of different tables. */
+/**
+ * How many consecutive notes are taken at each position. A statement with triggers writes to several tables in a short
+ * cycle, so single notes at equal distances could all be of the same table.
+ */
 const neighbours = 3;
 const maxKeyBytes = 1000;
 const comparedBytes = 32;

@@ -1,4 +1,10 @@
-/** Creates, renames and drops the rows table of an ordinary FTS5 table together with it (see `search-rows.ts`). */
+/**
+ * Creates, renames and drops the rows table of an ordinary FTS5 table together with it (see `search-rows.ts`).
+ *
+ * No trigger can watch a virtual table, so the library keeps the rows of a full-text table (a "search") in an ordinary
+ * "rows table". The class does not know of that table. So when it runs `CREATE`, `ALTER` or `DROP` on the search,
+ * `ClassSql` asks `completionOf` for the further statements that keep the rows table and the class's triggers in step.
+ */
 
 import { rebuilding } from "../../sql/definitions.ts";
 import { listed, quoted, readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
@@ -17,7 +23,7 @@ import {
 import { readStatements, type Statement, tableAfter } from "./statement.ts";
 
 export interface DefinitionHost {
-  /** Not recorded. */
+  /** The node's database itself. Writes through this handle do not reach other nodes. */
   readonly sql: Sql;
   /** Runs a definition as it is, and records it. */
   readonly define: (text: string) => void;

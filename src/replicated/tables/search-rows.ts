@@ -1,9 +1,11 @@
 /**
  * Keeps the rows of an ordinary FTS5 table in a table that triggers can watch.
  *
- * SQLite allows no trigger on a virtual table, and the platform none on its shadow tables. So the table `x` is created as an index
- * of the table `x_raft_rows`, and the writes of the class are redirected there. The log, snapshots, digests and exports then meet
- * only an ordinary table with an index. Queries run unchanged.
+ * The library finds the rows that a user's method has changed by means of triggers. But SQLite allows no trigger on a
+ * virtual table, and the platform none on its shadow tables. So when the class creates the full-text table `x`, here
+ * called a "search", we create it as an index of an ordinary "rows table" `x_raft_rows`. `ClassSql` redirects the
+ * writes of the class there. The log, snapshots, digests and exports then meet only an ordinary table with an index.
+ * Queries run unchanged.
  */
 
 import { isVirtual, optionOf } from "../../sql/definitions.ts";

@@ -1,4 +1,11 @@
-/** Finds the foreign keys by which SQLite searches children while a node deletes or inserts their parents. */
+/**
+ * Finds the foreign keys by which SQLite searches children while a node deletes or inserts their parents.
+ *
+ * For each row that it deletes, SQLite looks for the rows that refer to it, its "children". If their column has no
+ * index, each look reads the whole table, so replacing 10,000 parents can take longer than the platform allows. So the
+ * code that stores many rows first creates temporary indexes on the foreign keys that this file selects. Where no index
+ * could help, it refuses the work.
+ */
 
 import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../sql/definitions.ts";
 import { quoted } from "../../sql/table-shape.ts";
@@ -7,9 +14,12 @@ import type { Sql } from "../../state-machine.ts";
 import { convertedKeys, readKeyTypes } from "./converted-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
-/** To build an index costs less than to read its table so often. */
+/** From this many rows on, building an index costs less than reading the table of the children once for each row. */
 export const minIndexedRows = 100;
-/** A leader compares each pair of parent and child several times, and the platform ends it after 30 seconds. */
+/**
+ * The most pairs of parent and child that may be compared without an index. A leader compares each pair several times,
+ * and the platform ends it after 30 seconds.
+ */
 const maxPairs = 25_000_000;
 /** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
 let plans = 0;

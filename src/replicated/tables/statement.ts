@@ -1,4 +1,11 @@
-/** Divides the SQL of a class into statements, and tells their kinds apart. */
+/**
+ * Divides the SQL of a class into statements, and tells their kinds apart.
+ *
+ * The library must know what a user's SQL does before it runs: a read needs no replication, a write must be captured,
+ * and a definition (`CREATE`, `ALTER`, `DROP`) follows stricter rules. This file decides that from the tokens, without
+ * a full parser. It also finds SQL that "varies", which means that it could give another result on another node, as
+ * `random()` does. `ClassSql` calls `readStatements` for each `exec()`.
+ */
 
 import { isOwnName } from "../../sql/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
@@ -21,13 +28,18 @@ const kinds = new Map<string, Statement["kind"]>([
   ["reindex", "upkeep"],
 ]);
 
-/** The texts of a class are few, unless it writes values into them. */
+/**
+ * The statements of recent texts. A class usually has few texts, unless it puts values into them in place of bindings.
+ */
 const known = new Map<string, readonly Statement[]>();
 let knownLength = 0;
-/** The tokens take up to 50 bytes for each character. */
+/** The cache keeps texts of this length in total, because their tokens take up to 50 bytes for each character. */
 const maxTotalLength = 60_000;
 const maxKnownLength = 10_000;
-/** The platform takes 100,000 bytes, and refuses more in the same way. */
+/**
+ * A longer text is refused before it is tokenized. The platform takes only 100,000 bytes, and refuses more in the same
+ * way.
+ */
 const maxTextLength = 250_000;
 
 /** Returns one statement at least. */
@@ -146,7 +158,10 @@ export function hasDates(tokens: readonly Token[]): boolean {
   return tokens.some((_, at) => callsDate(tokens, at));
 }
 
-/** The same, but a function such as `date` counts only without a time. `withoutClock` covers the others. */
+/**
+ * Like `mayVary`, but a function such as `date` counts only if it has no argument for the time. With one it reads the
+ * clock only for a value such as `'now'`, which `withoutClock` covers.
+ */
 export function variesBesideDates(tokens: readonly Token[]): boolean {
   return tokens.some(({ kind, value }, at) => {
     if (kind === "other") return false;

@@ -1,4 +1,10 @@
-/** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
+/**
+ * Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them.
+ *
+ * The platform stores them in a table that SQL can't read, so neither the log nor a snapshot could copy them. The
+ * key-value API of a replicated class therefore uses this class, whose writes are replicated like any other rows. Each
+ * value is encoded with the library's own codec.
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import { compareBytes } from "../../bytes/compare.ts";
@@ -17,13 +23,18 @@ export const valueStatements = {
   removeAll: "DELETE FROM replicated_values",
 } as const;
 
-/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
+/**
+ * Creates the table through the log when it is first needed, because a node of 0.2.0 does not create it at its start.
+ */
 export function createValues(sql: Sql): void {
   sql.exec(valueStatements.create);
 }
 
 const [pageRows, pageBytes] = [1000, 1_000_000];
-/** A class may take only the first entry, as of a queue. Each further page is twice as long. */
+/**
+ * `list` reads this many rows at first, because a class may take only the first entry, as of a queue. Each further page
+ * is twice as long.
+ */
 const firstPageRows = 8;
 
 type ListedRow = { key: string; exact: ArrayBuffer; value: ArrayBuffer };

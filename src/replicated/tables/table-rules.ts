@@ -1,4 +1,11 @@
-/** Refuses tables that not every node could keep, before they reach the log. */
+/**
+ * Refuses tables that not every node could keep, before they reach the log.
+ *
+ * SQLite accepts some tables that can't be replicated. Suppose that a table has `CHECK (random() > 0)`. A row that
+ * passed on the leader could fail on a follower, which would then stop at that entry. Other tables work in the log, but
+ * fail when a snapshot inserts their rows on a new node. So the leader runs these checks whenever the class changes its
+ * tables. The call or the migration then fails with an error that says what to change.
+ */
 
 import { isVirtual, optionOf } from "../../sql/definitions.ts";
 import { refuseHidingNames } from "../../sql/own-names.ts";
@@ -20,11 +27,16 @@ import {
   type WatchedTable,
 } from "./watched-schema.ts";
 
-/** All objects of a class have the same definitions, so an isolate rehearses them once. */
+/**
+ * The schemas that have passed a trial snapshot. All objects of a class have the same one, so an isolate tries it once.
+ */
 const rehearsed = new BoundedMap<string, true>(100);
-/** The defaults of a table fit into the margin of its rows up to this size. */
+/**
+ * `ADD COLUMN` with a long default can make a row too large to copy. If the defaults of a table have at most this many
+ * bytes, they fit into the margin that each row is given (`asLargeAsCopy`), and the rows need no check.
+ */
 const shortDefaultsBytes = 500;
-/** In an expression, these mean something else unless the table has such a column. */
+/** Names whose meaning in an expression changes when the table gains or loses a column of that name. */
 const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
 
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */

@@ -1,10 +1,18 @@
 /**
  * Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows.
  *
- * `REPLACE` reads all keys of a table where its conflicts can't be looked up: with a unique index on a comparison or on a value
- * computed from the rowid, or if a function that can fail computes a generated column from the rowid or a partial unique index
- * with a comparison. So does `UPDATE OR REPLACE` with a unique index and a `BEFORE UPDATE` trigger, if triggers update the
- * table again.
+ * Only the leader runs a user's method, and the log carries the rows that it has changed. To find those, `RowCapture`
+ * "watches" each table of the class: it adds triggers that "note" the key of every changed row in a side table. Which
+ * triggers a table needs, and whether a write could end differently on another node, depends on its indexes, defaults
+ * and foreign keys. `readWatchedSchema` collects those facts, and `triggersOn` builds the triggers.
+ *
+ * `REPLACE` deletes the rows in its way without running triggers, so we look those up beforehand. Where that is
+ * impossible, each `REPLACE` reads all keys of the table instead. That happens in these cases:
+ *
+ * - A unique index is on a comparison, or on a value computed from the rowid.
+ * - A function that can fail computes a generated column from the rowid, or a partial unique index with a comparison.
+ * - The statement is `UPDATE OR REPLACE`, the table has a unique index and a `BEFORE UPDATE` trigger, and triggers
+ *   update the table again.
  */
 
 import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../sql/definitions.ts";
@@ -38,16 +46,26 @@ export interface WatchedTable extends TableShape {
   readonly keyTypes: KeyTypes;
   /** The columns whose defaults may differ from node to node. */
   readonly varyingDefaults: readonly string[];
-  /** Whether a check, a generated column or an index tells the result of a JSON function from the same text, as it is stored. */
+  /**
+   * Whether a check, a generated column or an index calls a function such as `json_array`. Such a function treats the
+   * result of `json('1')` differently from the text `'1'`, but both are stored as the same text. So a node that gets
+   * only the stored row could compute something else than the leader.
+   */
   readonly tellsJson: boolean;
-  /** Whether one of them uses a column without a type, and so tells a whole real from an integer. */
+  /**
+   * Whether one of them uses a column without a type. It can then tell 1.0 from 1, although such a column can store the
+   * first as the second (`mayPassUnstored`).
+   */
   readonly tellsReals: boolean;
   readonly hasJsonDefault: boolean;
   /** Whether a unique index is partial, or has an expression. Only there do `conflicts` depend on how the library reads SQL. */
   readonly hasComputedKey: boolean;
   /** Whether the action of one of its foreign keys is `SET DEFAULT`. */
   readonly setsDefault: boolean;
-  /** Whether a trigger of the class runs between the search for rows in the way of an update, and that update. */
+  /**
+   * Whether the class has a `BEFORE UPDATE` trigger on this table, which also has a unique index. It runs after our
+   * trigger has looked for the rows that `OR REPLACE` will delete, and so can make that result outdated.
+   */
   readonly hasLateTrigger: boolean;
   readonly generated: readonly { readonly name: string; readonly type: string }[];
 }
@@ -73,19 +91,25 @@ export interface WatchedSchema {
   readonly writtenSearches: readonly string[];
 }
 
-/** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
+/**
+ * The kinds of note. `inTheWay` is for a row that conflicts with a new one, and that `REPLACE` may therefore delete.
+ * The note of an update in place has a digit for each of `looseColumns` instead: 1 if it has changed.
+ */
 export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
 
 /**
- * SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction,
- * and an error in a cascade or in `RETURNING` would leave rows changed whose triggers have not noted them yet.
+ * A statement for our triggers that never fails, but might in SQLite's eyes. SQLite prepares to undo a single statement
+ * only if that might abort. Without this, running out of rowids would undo the node's whole transaction, and an error
+ * in a cascade or in `RETURNING` would leave rows changed whose triggers have not noted them yet.
  */
 const undoable = "SELECT RAISE(ABORT, '') WHERE 0;";
 
 /** More than the types and headers of 100 columns can add to a copy of a row. */
 const rowMarginBytes = 2000;
 
-/** A migration reads all tables after each change of one. Their definitions determine them. */
+/**
+ * Caches the facts about each table by its definitions, because a migration reads all tables after each change of one.
+ */
 const knownTables = new BoundedMap<string, Omit<WatchedTable, "number">>(1000);
 
 export function readWatchedSchema(sql: Sql): WatchedSchema {
