@@ -1,4 +1,10 @@
-/** Adapts the advice in a group's health to a replicated object. */
+/**
+ * Adapts the advice in a group's health to a replicated object.
+ *
+ * The findings of a health report are written for a group of the key-value store, and advise commands of raftctl. A
+ * replicated object is a group too, but is operated through `$admin` of its stub. So the route that shows an object
+ * rewrites that advice.
+ */
 
 import type { Health } from "../cluster/health/findings.ts";
 

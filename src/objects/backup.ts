@@ -1,4 +1,14 @@
-/** Backs up one replicated object. */
+/**
+ * Backs up one replicated object.
+ *
+ * The cron trigger, the route for a manual backup, and a restore all call `backUpObject` in the Worker. It streams an
+ * export of the object into the R2 bucket, and updates the object's entry in the "registry" there, which lists the
+ * objects of a class.
+ *
+ * A changed object asks for a backup by putting a "notice" into the bucket. A backup deletes the notices that it
+ * covers. If it fails, it stores a "failure" in their place, which the next trigger treats like a notice. A "lock" is
+ * R2's bucket lock, which allows new keys but refuses to overwrite or delete any (docs/internals/object-backups.md).
+ */
 
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
 import { deleteUnlocked, ignoringLock, isLocked } from "../cluster/base/bucket.ts";
@@ -21,24 +31,29 @@ export interface BackupJob {
   readonly registry: Registry;
   readonly target: Target;
   readonly reason: ObjectBackup["reason"];
-  /** Those of the object that were in the bucket before the job began. */
+  /** The object's notices and failures that were in the bucket before the job began. */
   readonly notices: readonly Notice[];
-  /** Whether a failure in the bucket names a lock already. Notices then stay although their backups were made. */
+  /**
+   * Whether the bucket already has a failure that names a lock. Notices can then remain although their backups were
+   * made, because the lock keeps them from being deleted.
+   */
   readonly meetsLock?: boolean;
   /** Runs the export of an object of this size when there is memory for it. */
   readonly admit?: <Result>(bytes: number, work: () => Promise<Result>) => Promise<Result>;
 }
 
 const dayMs = 86_400_000;
-/** One list finds the expired backups, however many an object has. */
+/**
+ * The most backups that are read in the search for expired ones, so that it takes one list however many an object has.
+ */
 const maxExpired = 500;
 
 /**
- * Returns null for an object that its group does not hold. Returns the error of a failed backup, which then has replaced the
- * notices in the bucket. Throws if that has failed too, and leaves them.
+ * Returns the new backup, or null if the group has no object to back up. Returns the error of a failed backup, whose
+ * failure then has replaced the notices in the bucket. Throws if that has failed too, and leaves them.
  *
- * A bucket lock takes the new file, but can refuse the entry and keep the notices. The backup restores all the same, so it is
- * returned, and a failure reports the lock.
+ * A bucket lock takes the new file, but can refuse the entry and keep the notices. The backup can be restored all the
+ * same, so it is returned, and a failure reports the lock.
  */
 export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
   const { registry, target } = job;
@@ -71,7 +86,10 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
   }
 }
 
-/** Returns the backup that has answered notices which a lock has kept. Otherwise each trigger would store the same state again. */
+/**
+ * Returns the newest backup if it already covers all these notices, which remain only because of a lock. Otherwise each
+ * trigger would store the same state again.
+ */
 async function alreadyMade(
   { registry, target, notices, meetsLock }: BackupJob,
   backupStatus: BackupStatus | undefined,

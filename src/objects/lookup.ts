@@ -1,4 +1,13 @@
-/** Finds a class, its objects and their backups, and creates no object by that. */
+/**
+ * Finds a class, its objects and their backups, and creates no object by that.
+ *
+ * The routes of `/v1/objects` use these functions. Any command to a name would create that object, so they first read
+ * the class's "registry" in the R2 bucket of the backups, which has an entry for each object.
+ *
+ * Several deployments can share a bucket, each with a registry of its own. The others are the class's "relatives", and
+ * those that backed it up earlier are its "predecessors". Their objects are found too, so that an operator can restore
+ * them here. The "plan" is the setting that says which classes are backed up.
+ */
 
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
@@ -23,7 +32,10 @@ export interface FoundObject extends ListedObject {
   readonly predecessors: readonly string[];
 }
 
-/** An invalid plan backs up nothing. Health names its mistake, which must not prevent a look at the objects or a restore. */
+/**
+ * Whether the plan names this class. An invalid plan backs up nothing, so this returns false for one. The health report
+ * shows what is invalid, and that must not prevent a look at the objects or a restore.
+ */
 export function isPlanned({ env, name }: ObjectClass): boolean {
   try {
     return readBackupPlan(env).classes.includes(name);
@@ -69,7 +81,10 @@ export async function listObjects(
   };
 }
 
-/** A named object that is first called by its id moves in under that id and out again, which leaves an entry without data. */
+/**
+ * Whether a list shows this entry. An ordinary object that is first called by its id moves in under that id, and moves
+ * again once a caller brings its name. That leaves an entry without data under the id, which is hidden.
+ */
 function isListed({ group, name, state, lastBackup }: ListedObject): boolean {
   const isVacatedId = state === "moved" && /^[\da-f]{64}$/.test(name ?? group);
   return lastBackup !== undefined || (state !== "absent" && !isVacatedId);
@@ -83,7 +98,8 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   const backups = (await Promise.all(registries.map((one) => one.backups(group))))
     .flat()
     .toSorted((one, other) => other.timeMs - one.timeMs);
-  // An object may not have registered yet. But a plain class would take the probe for a request.
+  // An object may exist without having registered yet, so we ask it. But we do so only if the class is known to be
+  // replicated, because an ordinary Durable Object would take that probe for a request.
   const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
   const state = entry?.state ?? (mayExist ? await askState(target) : "absent");
   if (state === "absent" && backups.length === 0) {
@@ -97,7 +113,10 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   return { group, name, state, backups, predecessors, ...(lastBackup && { lastBackup }) };
 }
 
-/** A group without a leader may hold the object, and an operator needs to see its nodes. */
+/**
+ * Asks the object for its state. If its group exists but has no leader, it counts as present, because an operator then
+ * needs to see its nodes.
+ */
 async function askState(target: Target): Promise<ListedObject["state"]> {
   if (!(await clientOf(target).exists(target))) return "absent";
   const backupStatus = await readBackupStatus(within(target, 2 * maxStatusMs)).catch(returning());

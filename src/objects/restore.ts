@@ -1,4 +1,13 @@
-/** Restores one replicated object from its backups. */
+/**
+ * Restores one replicated object from its backups.
+ *
+ * The route `POST /v1/objects/:class/restore` first calls `chooseBackup`, and then `restoreBackup`. That saves the
+ * present state as a backup with the reason `before_restore`, so that the operator can undo the restore. A restore can
+ * be interrupted and repeated, and must then keep that first backup.
+ *
+ * Each deployment that shares the bucket has its own "registry" of objects and backups. An object can also be restored
+ * from a "predecessor", an earlier deployment, and is then said to have "inherited" its data.
+ */
 
 import { ignoringLock } from "../cluster/base/bucket.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
@@ -21,7 +30,11 @@ import type { FoundObject } from "./lookup.ts";
 
 const maxFailures = 100;
 
-/** Without an id, it ignores copies of the Worker. It also ignores the state before a restore, or a retry would undo that restore. */
+/**
+ * Returns the backup with this id, or else the newest one up to `timeMs`. Without an id it takes this deployment's own
+ * backups first, and then those of its predecessors, but none of other copies of the Worker. It also ignores the
+ * backups from before a restore, or a retry would undo that restore.
+ */
 export async function chooseBackup(
   { registry }: ObjectClass,
   { group, backups, predecessors }: FoundObject,
@@ -103,7 +116,7 @@ async function saveForUndo(
   const { state, isHalfRestored } = await readBackupStatus(target);
   if (state === "absent") return null;
   const later = backups.filter((one) => one.registry === found.registry.id && one.timeMs > backup.timeMs);
-  // No backup succeeds in this state, so that of the first attempt is still the newest.
+  // A half restored object can't be backed up, so the backup of the first attempt is still the newest.
   if (isHalfRestored) return later[0]?.reason === "before_restore" ? later[0] : null;
   const first = later.find(({ reason }) => reason === "before_restore");
   const isRepeat = first !== undefined && (await hasDataOf(found, target, backup));
@@ -136,7 +149,10 @@ async function hasDataOf({ registry }: ObjectClass, target: Target, backup: Obje
   }
 }
 
-/** These backups began before the last write of the restore, so the notice of that write replaces their failures. */
+/**
+ * Deletes the failures of backups that met the object while it was half restored. They need no retry, because the last
+ * write of the restore asks for a new backup anyway.
+ */
 async function forgetRefusedBackups({ registry }: ObjectClass, group: string): Promise<void> {
   const failures = await registry.failures(maxFailures, group);
   await registry.delete(failures.filter(({ reason }) => reason === halfRestoredText).map(({ key }) => key));

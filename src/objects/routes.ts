@@ -1,4 +1,11 @@
-/** `/v1/objects`: the objects of replicated classes, and their backups. */
+/**
+ * `/v1/objects`: the objects of replicated classes, and their backups.
+ *
+ * These routes serve raftctl and the console. A class is named by its binding, and an object by its name or by that of
+ * its Raft group, which can be a hash of the name. A Worker can't list Durable Objects, so the lists come from the
+ * class's "registry" in the R2 bucket of the backups. A "notice" there says that an object has changed and waits for a
+ * backup. An object is "left behind" if an earlier deployment has it, and this one has not restored its latest state.
+ */
 
 import { callerOf } from "../api/auth/caller.ts";
 import { enterRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../api/group-request.ts";
@@ -51,7 +58,10 @@ const maxCounted = 10_000;
 const maxShownFailures = 10;
 const maxShownLeft = 100;
 
-/** Rights name groups and keys of the store, and no objects. So only an administrator of everything has access. */
+/**
+ * Checks the caller's access, and returns the parameters. The rights of a token name only groups and keys of the store,
+ * and no objects. So only an administrator of everything has access.
+ */
 function admit({ c, known }: RouteCall): Parameters {
   const access = callerOf(c.req.raw);
   requireWholeDeployment(access);
@@ -128,7 +138,7 @@ async function list(call: RouteCall): Promise<Response> {
   );
 }
 
-/** Statuses and a stale read leave an idle group asleep. */
+/** Shows one object. It uses only the nodes' statuses and a stale read, which do not wake an idle group. */
 async function show(call: RouteCall): Promise<Response> {
   const { found, target, object } = await objectOf(call, admit(call));
   const isAbsent = object.state === "absent";

@@ -1,4 +1,11 @@
-/** Backs up the changed objects of the plan's classes when the Worker's cron trigger fires. */
+/**
+ * Backs up the changed objects of the plan's classes when the Worker's cron trigger fires.
+ *
+ * The "plan" is the setting that says which classes are backed up. A Worker can't list the objects of a class, so each
+ * changed object puts a "notice" into the R2 bucket. A trigger lists the notices and the stored failures of earlier
+ * backups, and works through them in several concurrent "lanes", until none is left or its time is up. It also checks a
+ * part of the older backups, in case they were deleted from the bucket (docs/internals/object-backups.md).
+ */
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
@@ -12,19 +19,25 @@ import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { plural } from "../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";
 
-/** The platform ends a trigger after 15 minutes, and an invocation has six connections (Workers docs, "Limits"). */
+/**
+ * A trigger starts no further backup after `maxRunMs`, and runs `lanes` of them at once. The platform ends it after 15
+ * minutes, and an invocation has six connections (Workers docs, "Limits").
+ */
 const maxRunMs = 13 * 60_000;
 const lanes = 6;
 const pageNotices = 1000;
 const maxFailures = 10_000;
 const reportEveryMs = 20_000;
-/** A run that has not reported for so long was ended by the platform. Two runs at once are safe, but repeat each other's work. */
+/**
+ * A trigger stores its progress every `reportEveryMs`, and another trigger skips the class meanwhile. If the last
+ * report is older than this, the platform has ended that run. Two runs at once are safe, but repeat each other's work.
+ */
 const abandonedMs = 90_000;
-/** The export of a larger object holds several parts of 5 MiB, so these take turns. */
+/** The export of a larger object buffers several parts of 5 MiB for its upload, so only one of those runs at a time. */
 const largeBytes = 2_000_000;
 /**
- * Each trigger looks for lost backups in one page of each list, and stops after so many that are still there. Each of those costs
- * a subrequest, so the classes share that number.
+ * Each trigger looks for lost backups among `pageEntries` objects of each class, and stops once it has found
+ * `maxIntact` backups that are still there. Each of those costs a subrequest, so the classes share that number.
  */
 const [pageEntries, maxIntact] = [1000, 100];
 
@@ -80,7 +93,7 @@ function oneLargeAtATime(): NonNullable<BackupJob["admit"]> {
 class ClassRun {
   private readonly found: ObjectClass;
   private readonly startMs = Date.now();
-  /** Both are by group, the oldest first. */
+  /** The notices of changed objects, and the failures of earlier backups. Both are by group, the oldest first. */
   private changed = new Map<string, Notice[]>();
   private retries = new Map<string, Notice[]>();
   /** The last notice of a full page. */
@@ -144,7 +157,11 @@ class ClassRun {
     return this.found.registry.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs });
   }
 
-  /** The record of the class is its oldest key, so a lifecycle rule deletes it no later than the entry of an idle object. */
+  /**
+   * Stores the record by which other deployments find this class's backups. If an earlier trigger had stored it and it
+   * is gone, we report a loss of keys. It is the class's oldest key, so a lifecycle rule deletes it no later than the
+   * entry of an idle object.
+   */
   private async publish(): Promise<void> {
     const { name, registry } = this.found;
     if (!(await publishClass(this.found)) && this.publishedAs === name) await registry.addLoss();

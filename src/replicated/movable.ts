@@ -1,4 +1,11 @@
-/** Lets the objects of a plain class move to a replicated one and back while they serve. */
+/**
+ * Lets the objects of a plain class move to a replicated one and back while they serve.
+ *
+ * A user exports `movable(PlainClass)` under the old name of an ordinary ("plain") Durable Object class. The platform
+ * then constructs a `Movable`, which has the same methods. Until the object has moved, it passes each event to an
+ * instance of the plain class. Afterwards it forwards them to the replicated object, for callers that still use the old
+ * binding. `Mover` decides which side serves, and copies the data.
+ */
 
 import { DurableObject } from "cloudflare:workers";
 import { type MoveRequest, moveTargets, type Route, swappedAdvice, unlessAbsent } from "./caller/moving.ts";
@@ -30,7 +37,7 @@ class Movable extends DurableObject<object> {
   constructor(ctx: DurableObjectState, env: object, Class: PlainClass<object>, to: string) {
     super(ctx, env);
     guardStorage(ctx);
-    // A move waits for each `fetch` that this shows.
+    // This wraps `fetch`, so that a move can wait for the requests that the class has open.
     holdWaysOut(env);
     const construct = (): object => new Class(ctx as never, env as never);
     this.#mover = new Mover({ ctx, env, bindings: new Bindings(ctx.id, env, to), construct });

@@ -1,4 +1,11 @@
-/** Finds the namespaces of a move by their ids, because a binding can be renamed or given another class. */
+/**
+ * Finds the namespaces of a move by their ids, because a binding can be renamed or given another class.
+ *
+ * `movable(Class, { to: "CART" })` names the replicated class by its binding. Suppose that an object has moved there,
+ * and a later deploy points `CART` at another class. If the old object forwarded its calls by that name, they would
+ * reach an empty object. So it stores the id of the namespace as its `Home`, and `Mover` asks this class which binding
+ * leads there at present.
+ */
 
 import { isNamespace } from "../../env.ts";
 import { movingBack } from "../../settings/moves.ts";

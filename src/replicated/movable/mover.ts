@@ -1,4 +1,15 @@
-/** Decides whether a plain object or its replicated one serves, and moves the data between them (docs/internals/moves.md). */
+/**
+ * Decides whether a plain object or its replicated one serves, and moves the data between them
+ * (docs/internals/moves.md).
+ *
+ * Each object of a `movable` class, an ordinary ("plain") Durable Object, has one `Mover`. At most one of the two sides
+ * may take writes, even if either is reset in the middle of a move. So each side stores one fact. The plain object
+ * serves unless it has a `Departure`. The replicated object has a number, its "residence", which is odd while it is
+ * closed and even while it serves, and which a step can only raise.
+ *
+ * To move in, we close the replicated object, copy the data, store the departure, and open it. To move back, we close
+ * it, copy the data back, and delete the departure. The next call or alarm continues a move that was interrupted.
+ */
 
 import { logAccess } from "../../cluster/base/log.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -22,15 +33,21 @@ import { PlainInstance } from "./plain-instance.ts";
 
 /** Is stored for as long as the plain object does not serve. */
 interface Departure {
-  /** That of the replicated object after the present step. It is odd on the way back. */
+  /** The residence that the replicated object has after the present step. It is odd on the way back. */
   readonly residence: number;
   /** Whether the replicated object is known to serve. */
   readonly isOpen?: true;
-  /** Of the data that has stayed behind. */
+  /**
+   * A digest of the data that has stayed in the plain object. If that differs later, a version without `movable` has
+   * written to it.
+   */
   readonly digest?: string;
   /** The alarm that belongs to that data. It is set again if an operator keeps the data. */
   readonly alarmMs?: number | null;
-  /** Stays the same until the object has returned, even if `to` changes. */
+  /**
+   * The replicated class that has the object. It stays the same until the object has returned, even if the option `to`
+   * changes.
+   */
   readonly home?: Home;
 }
 
@@ -42,12 +59,18 @@ interface MoverHost {
 }
 
 const stepTimeoutMs = 10_000;
-/** New calls wait so long for the open ones to end. */
+/** Before the last pass of a copy, the open calls get this long to end. New calls wait meanwhile. */
 const drainMs = 5000;
 const drainPollMs = 250;
-/** A long poll never ends in time. So after this many attempts, the next one interrupts what is open, as a deploy does. */
+/**
+ * A move gives up if calls are still open after `drainMs`. But a long poll never ends in time. So after this many
+ * attempts, the next one interrupts what is open, as a deploy does.
+ */
 const maxPostponements = 2;
-/** Calls wait until a move has taken so long. Then the plain object serves them while the copy goes on. */
+/**
+ * A call that has asked for a move waits until the move has taken this long. Then the plain object serves it, while the
+ * copy goes on.
+ */
 const patienceMs = 5000;
 const retryMs = 30_000;
 
@@ -73,7 +96,7 @@ export class Mover {
     return movedTo(this.ctx);
   }
 
-  /** Of the replicated class that has the object, or would get it. */
+  /** The binding of the replicated class that has the object, or would get it. */
   get namespace(): DurableObjectNamespace {
     return this.host.bindings.namespaceOf(this.departure.home);
   }
@@ -145,7 +168,7 @@ export class Mover {
     return Date.now() >= this.retryAtMs;
   }
 
-  /** `moveTables` stores none. */
+  /** An object that `moveTables` has moved has no stored departure, and counts as being at its first move in. */
   private get departure(): Departure {
     return this.ctx.storage.kv.get<Departure>(departureKey) ?? { residence: 2 };
   }

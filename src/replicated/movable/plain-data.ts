@@ -1,4 +1,10 @@
-/** Finds out whether a plain object has data that a move would lose. */
+/**
+ * Finds out whether a plain object has data that a move would lose.
+ *
+ * A plain object is an ordinary Durable Object. `Mover` asks `hasData` before it leaves the name to a replicated object
+ * that already serves. It compares `digestOfData` with that from the time of the move, to notice writes that the plain
+ * object has taken since.
+ */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { quoted } from "../../sql/table-shape.ts";

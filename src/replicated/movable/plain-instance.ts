@@ -1,4 +1,11 @@
-/** Runs the class of a plain object that can move, and ends its calls and connections when it does. */
+/**
+ * Runs the class of a plain object that can move, and ends its calls and connections when it does.
+ *
+ * "Plain" means the user's ordinary Durable Object class. A move copies the object's data for the last time, and then
+ * refuses its writes. Work that is still under way at that moment would fail halfway. So `Mover` passes all events
+ * through this class, which tracks open calls, streamed bodies, background work and WebSockets. The move first waits
+ * for them (`drain`), and fails those that remain (`interrupt`).
+ */
 
 import { Deadline, pause } from "../../support/time.ts";
 import { showsLengths } from "../../support/observed.ts";
@@ -21,11 +28,16 @@ export class PlainInstance {
   ringingMs: number | null = null;
   private readonly ctx: DurableObjectState;
   private readonly object: object;
-  /** Each fails an event, a stream or background work that has not ended. */
+  /** One function for each event, stream or piece of background work that has not ended. Calling it fails that work. */
   private readonly open = new Set<(error: Error) => void>();
-  /** The ends that lead to the clients of sockets which don't hibernate. */
+  /**
+   * The platform does not list sockets from `accept()`, so we relay them in order to close them. These are our ends
+   * towards their clients.
+   */
   private readonly relayed = new Set<WebSocket>();
-  /** How many sockets were accepted for hibernation, less those that responses have taken along. */
+  /**
+   * How many sockets the class has accepted for hibernation and not yet returned in a response. Those need no relay.
+   */
   private unsent = 0;
 
   /** Counts work that an interruption can't fail. Returns the function that ends it. */

@@ -1,4 +1,15 @@
-/** Notifies the bucket of an object's first change after each backup (docs/internals/object-backups.md). */
+/**
+ * Notifies the bucket of an object's first change after each backup (docs/internals/object-backups.md).
+ *
+ * A cron trigger backs up the objects of a class. It can't list them, and to ask each one for changes would wake them
+ * all. So a changed object puts a "notice" into the R2 bucket of the backups, and the trigger lists the notices.
+ * `ClassMachine` runs this class on every node, and the leader makes the calls of the bucket (`registration.ts`).
+ *
+ * A notice must survive an outage of R2 and the loss of the leader, so its state is in "marks", which are named numbers
+ * in a replicated table. A write deletes the mark `saved` in its own entry, and the object then "owes" a notice. The
+ * leader puts it, and confirms that through the log. Each backup starts with a command that sets `saved` and begins a
+ * new "round", so a write during the backup leads to a notice with another key.
+ */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -25,7 +36,7 @@ const marks = {
   notice: "backup notice key",
   /** When the bucket last took that notice. */
   confirmed: "backup notice confirmed",
-  /** The residence that the registry knows, if the object has ever moved. */
+  /** The count of moves (`residenceIn`) that the last notice has reported. Missing if the object has never moved. */
   residence: "backup notice residence",
   /** The cluster time of the next attempt, and the pause before it. */
   retry: "backup notice retry at",
@@ -35,14 +46,20 @@ const marks = {
 const kinds = ["begin", "confirm", "name"] as const;
 const firstPauseMs = 20_000;
 const maxPauseMs = 3_600_000;
-/** An object in use verifies its keys so often, because a lifecycle rule or an operator can have deleted them. */
+/**
+ * How often an object in use checks that the bucket still has its entry and its notice or backup. A lifecycle rule or
+ * an operator can have deleted them.
+ */
 const verifyEveryMs = 600_000;
 const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
 /** Changes of these tables are in no export. */
 const unexported =
   /^(?:INSERT (?:OR \w+ )?INTO|REPLACE INTO|UPDATE|DELETE FROM) replicated_(?:attendance|calls|effects|messages|presence|state|targets)\b/;
 
-/** Other marks than those above count, because they tell of a move or of `deleteAll`. */
+/**
+ * Whether this change makes the last backup outdated. The marks of this file and `wakeMark` do not, but all others do,
+ * because they tell of a move or of `deleteAll`.
+ */
 function needsBackup(change: Change): boolean {
   if (!ofMarks.test(change.statement)) return !unexported.test(change.statement);
   const [name] = decodeValue(change.bindings) as readonly unknown[];
@@ -66,12 +83,12 @@ export const encodeListedName = (name: string): Uint8Array =>
   encode("name", (writer) => writer.text(JSON.stringify(name)));
 
 interface NoticeHost {
-  /** Recorded. */
+  /** The database, whose writes through this handle enter the record for the log. */
   readonly sql: Sql;
   readonly partTables: Sql;
   readonly object: ReplicatedClass;
   readonly effects: Effects;
-  /** Of the tables. */
+  /** Returns the version of the class's tables. */
   version(): number;
 }
 
@@ -128,7 +145,7 @@ export class ChangeNotices implements Part {
     if (changes.some(needsBackup)) deleteMarks(this.host.sql, marks.saved);
   }
 
-  /** Call it after a turn. */
+  /** Call it after commands were applied. */
   verifyIfUsed(): void {
     if (this.isUsed) this.verify();
     this.isUsed = false;

@@ -1,10 +1,18 @@
-/** Counts the steps of a move or a restore, so that it fails if the object has lost earlier ones. */
+/**
+ * Counts the steps of a move or a restore, so that it fails if the object has lost earlier ones.
+ *
+ * Both send their rows in many commands, the "steps", and never repeat one that has succeeded. If the object is
+ * migrated, recovered or created again in between, the remaining steps would complete a copy whose first rows are gone.
+ * So each step says how many came before it, and `importPages` compares that with the count that the object has stored.
+ */
 
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 
-/** The sender does not repeat a step that has succeeded. So all earlier steps must be in this version of the tables. */
+/**
+ * Throws an error unless the object has taken `step` earlier steps of this copy, in the present version of its tables.
+ */
 export function requireEarlierSteps(sql: Sql, copy: number, step: number, operation: "move" | "restore"): void {
   if ((readMark(sql, nameOf(sql, copy)) ?? 0) >= step) return;
   throw new Error(
@@ -18,7 +26,10 @@ export function countStep(sql: Sql, copy: number, step: number): void {
   writeMark(sql, nameOf(sql, copy), step + 1);
 }
 
-/** The steps of a restore begin only after its checks, which already leave the number of their copy. */
+/**
+ * Stores a count of 0 while a restore only checks its rows. The checks already store the number of their copy, and
+ * without a count `hasReceived` would take that for a move by 0.2.0.
+ */
 export function countNoSteps(sql: Sql, copy: number): void {
   writeMark(sql, nameOf(sql, copy), 0);
 }

@@ -1,4 +1,11 @@
-/** Serves the rows of one moment from one node, for as long as an export takes, while the object goes on writing. */
+/**
+ * Serves the rows of one moment from one node, for as long as an export takes, while the object goes on writing.
+ *
+ * A large export takes many requests, and pages that were read at different times would not fit together. The node
+ * can't keep a transaction open for so long either. So it opens a "cut": triggers save the old version of each row that
+ * is changed before the export has read it (`TableCut`). `exportStream` sends its requests to `ExportCut.answer` as
+ * reads, all to the same node.
+ */
 
 import { countingTables, hasTable, readSequences } from "../../sql/definitions.ts";
 import { sliceBytes } from "../../sql/key-ranges.ts";
@@ -19,7 +26,10 @@ import { exportedSchema } from "./class-schema.ts";
 /** The name by which an export calls `ExportCut.answer`. No class can have a method of this name. */
 export const cutMethod = "#cut";
 
-/** Each can be repeated. `owner` names the export, and `id` the moment, which a repeated `open` changes. */
+/**
+ * A request of an export. Each can be repeated. `owner` names the export, and `id` the moment of its cut, which a
+ * repeated `open` changes.
+ */
 export type CutRequest =
   | { readonly kind: "open" | "close"; readonly owner: string }
   | { readonly kind: "read"; readonly id: string; readonly rest: Page };
@@ -47,10 +57,10 @@ type State = { id: string; owner: string; read_ms: number };
 
 const stateTable = `${exportPrefix}state`;
 const answerBudget: Readonly<Budget> = { bytes: 2_000_000, rows: 20_000 };
-/** An export that has not read for so long gives way to another one. */
+/** A node has one cut at a time. Another export can replace it once its owner has not read for this long. */
 const yieldAfterMs = 30_000;
 export const otherExportText = `Another export of this object is under way. Call again when it has ended, or has not been read for ${yieldAfterMs / 1000} s.`;
-/** After so long it is abandoned, and writes stop saving rows for it. */
+/** A cut that is not read for this long is dropped, so that writes stop saving rows for it. */
 const maxPauseMs = 600_000;
 
 /**

@@ -1,8 +1,11 @@
 /**
  * Encodes and verifies exports, whose first byte is the number of their format.
  *
+ * An export has all data of one replicated object as a sequence of "pages", each with the rows of one range of keys of
+ * a table. Backups are exports too. A restore must not take a damaged or shortened one, so both formats have checksums.
+ *
  * 1. The SHA-256 of the rest, and one value with all pages. It is the only format that 0.3.0 reads.
- * 2. Frames (`src/cluster/streams/export-frames.ts`): a header, and the pages.
+ * 2. Frames (`src/cluster/streams/export-frames.ts`): a header, and the pages. It can be written and read as a stream.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -22,7 +25,7 @@ import type { Page } from "./table-pages.ts";
 export interface ExportHeader {
   /** Exports with the same id have the same pages. */
   readonly id: string;
-  /** Of the tables. */
+  /** The version of the tables. */
   readonly version: number;
 }
 

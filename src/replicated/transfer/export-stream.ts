@@ -1,4 +1,10 @@
-/** Exports a replicated object of any size as a stream, from the node that leads at its start. */
+/**
+ * Exports a replicated object of any size as a stream, from the node that leads at its start.
+ *
+ * `$admin.exportStream()` and the backups call this in the Worker. It asks the node to open a "cut", a view of the
+ * tables at one moment that later writes do not change (`ExportCut`). It then fetches the rows page by page. The cut
+ * exists only on that node, so all requests go there, even after an election.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { clientOf } from "../calls/object-calls.ts";
@@ -33,7 +39,8 @@ export async function exportStream(target: Target): Promise<ReadableStream<Uint8
 
 async function chooseNode(target: Target): Promise<AskNode> {
   const cluster = clientOf(target);
-  // It creates or migrates the tables. A node that has applied it has all acknowledged writes.
+  // This command creates or migrates the tables if necessary. A node that has applied it also has all writes that were
+  // acknowledged before, so stale reads from its index on are safe.
   const { node, index } = (await cluster.propose(target, encodeTimer(), true)).position;
   const where = {
     members: [{ id: node, role: "voter" }],

@@ -1,4 +1,12 @@
-/** Keeps a move or a restore from making a migrator repeat or skip migrations. */
+/**
+ * Keeps a move or a restore from making a migrator repeat or skip migrations.
+ *
+ * A migrator, such as Drizzle's, lists the migrations that it has run in a table or a stored value: its "journal". A
+ * move copies rows, but a `Replicated` class creates its tables itself. Suppose that the source has run three
+ * migrations, and the class five. Its copied journal would say three, so the migrator would repeat two on tables that
+ * have them already. So `importPages` recognizes journals by their names and columns, and fails a copy whose source is
+ * at another migration.
+ */
 
 import { quoted, type TableShape } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";

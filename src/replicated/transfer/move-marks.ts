@@ -1,4 +1,13 @@
-/** Remembers which tables each plain object has sent, so that a move neither replaces newer rows nor leaves deleted ones. */
+/**
+ * Remembers which tables each plain object has sent, so that a move neither replaces newer rows nor leaves deleted
+ * ones.
+ *
+ * A move copies the tables of an ordinary ("plain") Durable Object into a replicated one. It can fail and be tried
+ * again, and with `moveTables` several plain objects can move their tables into the same target. So a late attempt
+ * could overwrite rows that the replicated object has changed since, or that another source has brought. The target
+ * therefore keeps "marks", named numbers in a replicated table, for what each source has sent. `importPages` checks
+ * each step against them.
+ */
 
 import { machineTables } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -20,10 +29,10 @@ export interface MoveCheck {
   readonly step: number;
   /** All that the plain object has. */
   readonly tables: readonly string[];
-  /** These two are missing without `guardMove`. */
+  /** `schema` and `alarmMs` are sent only if the plain class has called `guardMove`. */
   readonly schema?: readonly SchemaEntry[];
   readonly alarmMs?: number | null;
-  /** With it, the object keeps its `ctx.id`. */
+  /** The id of the plain object. If it is given, the replicated object shows it as `ctx.id`. */
   readonly identity?: Identity;
   /** See `residenceIn`. Each step of a `movable` object has it, and its copy replaces all data. */
   readonly residence?: number;
@@ -73,7 +82,10 @@ export function refuseSecondMove(sql: Sql, source: string): void {
   );
 }
 
-/** Without the hold, methods may have changed rows that the plain object would not send again. */
+/**
+ * Throws an error if the pause that a move puts on the object has expired. Methods may then have changed copied rows,
+ * which the plain object would not send again.
+ */
 export function requireHold(sql: Sql, { clusterMs }: Clock): void {
   if (clusterMs < holdEndsMs(sql)) return;
   throw new Error("The move has stalled, and the replicated object has stopped waiting for it. Retry the move.");

@@ -1,4 +1,11 @@
-/** Moves the tables of a plain Durable Object into a replicated one, which takes its place. */
+/**
+ * Moves the tables of a plain Durable Object into a replicated one, which takes its place.
+ *
+ * The copy runs in the ordinary ("plain") object, which goes on serving meanwhile. It sends all rows, and then
+ * repeatedly those that have changed. Only the last pass runs in `blockConcurrencyWhile`, and at its end the object
+ * "departs": it stores that it has moved, and refuses writes from then on. Users call `moveTables`, and a `movable`
+ * class calls `copyTables`.
+ */
 
 import { workerEnv } from "../base/runtime.ts";
 import type { Target } from "../../cluster/access/target.ts";
@@ -26,14 +33,17 @@ interface WholeObject {
   ringingMs(): number | null;
 }
 
-/** Is set with the mark of the move, until the replicated object knows of it. */
+/**
+ * This key is stored at the departure, and deleted once the replicated object knows of it. If it is still there, the
+ * next call of `moveTables` sends that message again.
+ */
 const untoldKey = `${movedKey}-untold`;
-/** So many times the tables are compared while calls go on. Then few changes are left. */
+/** While calls go on, the copy makes up to this many passes. It stops sooner if one has sent at most `fewPages`. */
 const maxUpdates = 5;
 const fewPages = 5;
 const maxLastPasses = 10;
 const timeoutMs = 25_000;
-/** The copies of the objects in this isolate. */
+/** The running move of each object in this isolate, which concurrent calls of `moveTables` share. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
 
 export const withMoveAdvice = advising("It is safe to retry the move.");

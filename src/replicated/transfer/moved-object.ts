@@ -1,4 +1,11 @@
-/** Keeps a plain object that has moved from taking writes again. */
+/**
+ * Keeps a plain object that has moved from taking writes again.
+ *
+ * After a move, the ordinary ("plain") Durable Object still has its old rows, and callers can still reach it. A write
+ * there would be acknowledged, but the replicated object would never get it. So the move leaves a "mark", a value under
+ * `movedKey`, and this file wraps the object's storage. Once the mark is set, writes throw an error. The class does not
+ * see the mark in its lists, and `deleteAll` keeps it.
+ */
 
 import { logAccess } from "../../cluster/base/log.ts";
 import { machineTables } from "../../sql/definitions.ts";
@@ -12,7 +19,7 @@ import { thrownText } from "../base/thrown-text.ts";
 export const movedKey = "durable-raft:moved";
 /** Has the step that a `movable` object has reached. */
 export const departureKey = `${movedKey}-departure`;
-/** So many keys can begin with it. */
+/** The most keys that can begin with `movedKey`. A list reads so many more entries, because it leaves those out. */
 const maxMarks = 4;
 
 /** How often `deleteAll` was called since `keepMark`. */
@@ -120,7 +127,10 @@ function refusal(): Error {
   return new Error("This object has moved, so nothing was written. Pass the call to the replicated object.");
 }
 
-/** Triggers would outlast the instance, and fail a constructor that writes its initial rows again. */
+/**
+ * Makes SQL that changes rows fail after the move. Triggers could do that too, but they would outlast the instance, and
+ * fail a constructor that writes its initial rows again.
+ */
 function guardStatements(storage: DurableObjectStorage): void {
   const exec = storage.sql.exec.bind(storage.sql);
   storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(given: string, ...bindings: unknown[]) => {

@@ -1,4 +1,11 @@
-/** Decides whether a group holds its object, for registration, lists, backups and restores alike. */
+/**
+ * Decides whether a group has its object's data, for registration, lists, backups and restores alike.
+ *
+ * Any command creates a group with its tables, even a refused call or the first step of a move. If each such group
+ * counted as an object, lists would show objects that were never used, and their backups would be empty. So an object
+ * is `absent` until its first real use, `present` from then on, and `moved` while its data is in an ordinary Durable
+ * Object.
+ */
 
 import type { Sql } from "../../state-machine.ts";
 import { readMark, residenceIn } from "../base/marks.ts";
@@ -11,8 +18,9 @@ import { residenceMethod } from "./residence.ts";
 import { importMethod } from "./table-import.ts";
 
 /**
- * Any command creates the tables, even one that only looks for the object. Such a command sets this mark with them, and the first use or
- * write deletes it. So an object that was emptied has none, and neither has one of an earlier release.
+ * The mark of a group that was never used. A command that only looks for the object sets it when it creates the tables,
+ * and the first use or write deletes it. So an object that was emptied has none, and neither has one of an earlier
+ * release.
  */
 export const blankMark = "blank";
 

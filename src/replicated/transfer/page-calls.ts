@@ -1,4 +1,10 @@
-/** Sends pages of tables to a replicated object, in calls that its log can take. */
+/**
+ * Sends pages of tables to a replicated object, in calls that its log can take.
+ *
+ * A move or a restore cuts each table into pages, each with the rows of one range of keys. This is the sending side. It
+ * packs pages into commands of about a megabyte, and splits a page that is larger than that. The object may take only
+ * the first few pages of a command (`importPages`), and the rest is then sent again.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { callIdBytes } from "../codec/call-codec.ts";

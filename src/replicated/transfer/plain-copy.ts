@@ -1,4 +1,10 @@
-/** Copies a replicated object that takes no writes into the storage of a plain one. */
+/**
+ * Copies a replicated object that takes no writes into the storage of a plain one.
+ *
+ * This is the way back of a move. `Mover` calls it in the ordinary ("plain") Durable Object, after the replicated one
+ * has stopped serving. It drops the plain object's old data, creates the tables, and fetches the rows some megabytes at
+ * a time. Each portion is stored together with the `Progress`, so a copy that was interrupted can continue.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import {
@@ -27,12 +33,12 @@ export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" |
 /** Is stored together with the rows of each answer. */
 interface Progress {
   readonly move: number;
-  /** Of the tables. */
+  /** The version of the tables. */
   readonly version: number;
   readonly schema: readonly SchemaEntry[];
   readonly alarmMs: number | null;
   readonly rest: readonly ExportRange[];
-  /** Drop the indexes that only the copy needs. */
+  /** The statements that drop the indexes that only the copy needs. */
   readonly cleanUp: readonly string[];
 }
 

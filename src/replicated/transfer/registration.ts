@@ -1,4 +1,15 @@
-/** Keeps an object's entry in the registry of its class up to date. */
+/**
+ * Keeps an object's entry in the registry of its class up to date.
+ *
+ * A Worker can't list the objects of a class, so the cron trigger that makes backups would not know of them. The R2
+ * bucket of the backups therefore has a "registry" for each class, with one entry for each object. An object also puts
+ * a "notice" there at its first change after a backup. That is a key which asks the next trigger to back it up
+ * (docs/internals/object-backups.md).
+ *
+ * This file has the calls of the bucket for that. A node makes them through `registrarOf`, when its `ChangeNotices`
+ * finds that one is due. The other exports run in the calling Worker: they read an object's backup status, tell it its
+ * name, and register its deletion.
+ */
 
 import { ignoringLock, isLocked } from "../../cluster/base/bucket.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -18,17 +29,32 @@ import { real } from "../sandbox/binding-values.ts";
 import { encodeListedName, backupStatusMethod } from "./change-notices.ts";
 import { isIndexGroup } from "../calls/id-index.ts";
 
-/** A call of R2 can't be aborted, but one that hangs must not prevent the next attempt. */
+/**
+ * How long a node waits for the bucket. A call of R2 can't be aborted, so the node only stops waiting for it. Otherwise
+ * one call that hangs would prevent all further attempts.
+ */
 const bucketTimeoutMs = 15_000;
 const maxNamed = 2000;
-/** The groups of each class that have their name. Null for a wrapped class, whose objects ask for it. */
+/**
+ * For each class, the groups that `offerName` has already checked in this isolate, up to `maxNamed`. Null for a class
+ * from `replicate()`, which needs no check, because its objects refuse all calls until a caller has sent their name.
+ */
 const named = new WeakMap<object, BoundedMap<string, true> | null>();
 
-/** Earlier releases write without clearing the mark of a backup, so objects register only once a rollback is ruled out. */
+/**
+ * Returns the bucket, or undefined if objects must not register. An object stores a flag that says that it is unchanged
+ * since its last backup, and each write clears the flag. Releases before 0.5.0 write without clearing it, so after a
+ * rollback to one of them a changed object would never ask for a backup. So objects register only once `RAFT_FORMAT`
+ * rules out such a rollback.
+ */
 function bucketOf(env: Env): R2Bucket | undefined {
   return env.RAFT_BACKUPS !== undefined && mayWrite(env, "0.5") ? real(env.RAFT_BACKUPS) : undefined;
 }
 
+/**
+ * Returns the calls by which a node keeps its object registered. Returns undefined without a usable bucket, and for the
+ * library's own groups that look up ids, which have no backups.
+ */
 export function registrarOf(
   env: Env,
   group: string,
@@ -36,7 +62,9 @@ export function registrarOf(
 ): Registrar | undefined {
   const bucket = bucketOf(env);
   if (bucket === undefined || isIndexGroup(group)) return undefined;
-  /** The log has the bucket's error, and the object tries again. */
+  /**
+   * Returns false if the work fails or times out. The registry has logged the bucket's error, and the object retries.
+   */
   const attempt = (work: (registry: Registry) => Promise<void>): Promise<boolean> => {
     const workUntil = (signal: AbortSignal): Promise<void> =>
       new Promise((resolve, reject) => {
@@ -61,10 +89,15 @@ export function registrarOf(
   };
 }
 
+/**
+ * Stores the object's entry and its notice. If the object was backed up before (`wasSaved`) and its entry is missing,
+ * keys have been deleted from the bucket. It then records that loss, which the health report shows.
+ */
 async function notify(registry: Registry, group: string, backupStatus: BackupStatus, wasSaved: boolean): Promise<void> {
   const { name, state, round, noticeMs } = backupStatus;
   if (state === "absent") return;
-  // The backup that follows the notice updates the entry too, and reports a lock.
+  // A bucket lock can refuse to overwrite the entry. We ignore that here, because the backup that follows the notice
+  // updates the entry too, and reports the lock.
   const wasKnown = await registry.register({ group, name: plainGroupOf(group) ?? name, state }).catch(ignoringLock);
   await registry.addNotice(registry.noticeOf(group, noticeMs ?? Math.floor(Date.now()), round));
   if (wasSaved && wasKnown === false) await registry.addLoss();
@@ -89,7 +122,11 @@ export async function readBackupStatus(
   return { ...backupStatus, name: plainGroupOf(target.group) ?? backupStatus.name };
 }
 
-/** A `Replicated` object knows only the hash of a name such as "user:1". Each isolate checks that once, after a call. */
+/**
+ * Tells an object its name, so that the registry can list it. A name such as "user:1" can't be the name of a group, so
+ * the group has its hash instead, and that is all that a `Replicated` object knows. Only its callers have the name. So
+ * after a call, each isolate checks once in the background whether the object has it, and otherwise sends it.
+ */
 export function offerName(target: Target, name: string): void {
   if (bucketOf(target.env) === undefined || callerOf(target).isNode) return;
   const namespace = namespaceOf(target);
@@ -105,7 +142,10 @@ export function offerName(target: Target, name: string): void {
   target.keepAlive?.(offer().catch(() => groups.delete(target.group)));
 }
 
-/** A deletion does not depend on the bucket. If this fails, the list shows the object until it is deleted again. */
+/**
+ * Marks the entry of a deleted object as deleted. An error of the bucket is not thrown, because the deletion itself has
+ * succeeded. The list of objects then shows the object until it is deleted again.
+ */
 export async function registerDeletion(target: Target): Promise<void> {
   const bucket = bucketOf(target.env);
   if (bucket === undefined) return;
@@ -114,7 +154,8 @@ export async function registerDeletion(target: Target): Promise<void> {
     const known = await registry.entry(target.group);
     if (known !== undefined) await registry.register({ ...known, state: "deleted" });
   } catch (error) {
-    // Each trigger then tries again. The log has any other error of the bucket.
+    // If a bucket lock has refused the change, we store a failure, for which each cron trigger retries the object. The
+    // registry has logged any other error of the bucket.
     if (isLocked(error)) await registry.addFailure(target.group, (error as Error).message).catch(() => undefined);
   }
 }

@@ -1,4 +1,14 @@
-/** Opens and closes a replicated object for a plain one that moves in or back. docs/internals/moves.md has the protocol. */
+/**
+ * Opens and closes a replicated object for a plain one that moves in or back. docs/internals/moves.md has the protocol.
+ *
+ * While an object moves between an ordinary ("plain") Durable Object and a replicated one, at most one of them may take
+ * writes. The replicated object stores a number for that, its "residence". It is 0 before any move, odd while the
+ * object is closed, and even while it serves. The plain object raises it step by step, with commands that the leader
+ * passes to `changeResidence`.
+ *
+ * A move must not overwrite an object that callers have already used. Rows that only the class's setup has inserted,
+ * its "seeds", do not count as a use.
+ */
 
 import { quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -27,11 +37,13 @@ export interface ResidenceChange {
   readonly unless?: "used" | "busy" | undefined;
   /** The id of a plain object, for `hasSource`. */
   readonly source?: string;
-  /** Asks for `content`. */
+  /** Whether the result should describe the object's data in `content`. */
   readonly counts?: true;
 }
 
-/** On the error of a call that has not run, because the plain object may have the data. */
+/**
+ * Attached to the error of a call that the replicated object has refused, because the plain object may have the data.
+ */
 export interface Absence {
   /** Whether the replicated object has never moved, and has data of its own. */
   readonly isUsed: boolean;
@@ -127,7 +139,7 @@ function* digestsOf(sql: Sql): Generator<string> {
   }
 }
 
-/** Summarizes either side for an operator who has to choose between them. */
+/** Summarizes either side so that an operator can choose between them. */
 export function describeContent(sql: Sql, values: { list(options: { limit: number }): Iterable<unknown> }): string {
   const upTo = (count: number, max: number): string => (count < max ? String(count) : `${max} or more`);
   const tables = classSchema(sql).filter(({ type, name }) => type === "table" && hasRows(sql, quoted(name)));

@@ -1,4 +1,11 @@
-/** Keeps an object unchanged from the backup that can undo a restore until that restore has replaced its rows. */
+/**
+ * Keeps an object unchanged from the backup that can undo a restore until that restore has replaced its rows.
+ *
+ * A restore first backs up the present state, so that an operator can undo it. A write between that backup and the
+ * restore would be acknowledged, and then be in neither. So the restoring Worker sends a `HoldStep` before the backup,
+ * which pauses the object's writes and schedules. The pause is stored as a "mark", a named number in a replicated
+ * table, whose value is the time of its end.
+ */
 
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
@@ -10,9 +17,9 @@ export interface HoldStep {
   readonly hold: "begin" | "renew" | "end";
 }
 
-/** The Worker of a restore can end at any time, so a hold expires unless it is renewed. */
+/** The Worker of a restore can end at any time, so the pause expires after this time unless it is renewed. */
 export const restoreHoldMs = 60_000;
-/** With this prefix, it is deleted together with the hold of the schedules. */
+/** The mark of the pause of writes. Its name begins with that of the schedules' pause, so one deletion ends both. */
 const mark = `${holdMark} for a restore`;
 
 export function changeHold(sql: Sql, { hold }: HoldStep, now: Clock): void {

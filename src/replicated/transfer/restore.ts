@@ -1,4 +1,10 @@
-/** Restores a replicated object from an export of any size. */
+/**
+ * Restores a replicated object from an export of any size.
+ *
+ * `$admin.restore()` and the restore of a backup call this in the Worker. An export is a sequence of "pages", each with
+ * the rows of one range of keys, and it can take many commands to send them. Between the first and the last, the object
+ * is half restored and refuses all calls. So whatever can fail is tried before the first row is replaced.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { Backoff } from "../../support/time.ts";
@@ -14,13 +20,19 @@ import { type Page, pageOf } from "./table-pages.ts";
 /** The bytes of an export, or a function that returns a new stream of the same bytes each time. */
 export type ExportSource = Uint8Array | (() => Response["body"] | Promise<Response["body"]>);
 
-/** Only local workerd takes such rows. A step also records its statements, and the keys at the ends of its range. */
+/**
+ * The largest page that can be restored. Only local workerd stores rows that exceed it. The margin to the limit of a
+ * command is for the statements of the step, and the keys at the ends of its range.
+ */
 const maxPageBytes = maxChangeBytes - 100_000;
-/** More than a call takes, so that a small restore is one call. */
+/**
+ * Pages are collected up to this size before they are sent. It is more than one call takes, so a small restore is one
+ * call.
+ */
 const batchBytes = 4_000_000;
 /** How often in a row a stream may break without a new page. */
 const maxBreaks = 5;
-/** An object that has never needed these two exports neither. */
+/** The library's tables that a restore always empties. An object that has never needed them does not export them. */
 const libraryTables = [
   { name: "replicated_values", key: ["key"], columns: ["key"] },
   { name: "replicated_schedules", key: ["id"], columns: ["id"] },
@@ -49,7 +61,7 @@ export async function restoreObject(
     ...(schema && { hasSchema: true }),
   }));
   const own = identity?.group === target.group ? identity : undefined;
-  // A new deployment has an empty index.
+  // In a new deployment, the index that finds a name by its id does not have this object yet.
   if (own?.name !== undefined && mayWrite(target.env, "0.5")) await leaveName({ ...target, group: own.id }, own.name);
   const replace = (): Promise<void> =>
     sendAll(target, empty.toReversed(), reader.readAgain(), (page, step) => ({
@@ -67,7 +79,10 @@ export async function restoreObject(
   await (save === undefined ? replace() : whilePaused(target, restore.copy, save, replace));
 }
 
-/** If a renewal fails, the hold can expire. The object then refuses the first step of `replace`, whose last one ends the hold. */
+/**
+ * Pauses the object's writes while `save` and `replace` run. If a renewal fails, the pause can expire. The object then
+ * refuses the first step of `replace`. Otherwise its last step ends the pause.
+ */
 async function whilePaused(
   target: Target,
   copy: number,
@@ -125,7 +140,7 @@ async function sendAll(
   await sendPages(target, batch);
 }
 
-/** A mistake of the caller, which another attempt would repeat. */
+/** The caller has passed an invalid source, so another attempt would fail too. */
 class WrongSource extends TypeError {}
 
 /** Reads a source several times, and makes sure that it is the same export. */

@@ -1,4 +1,11 @@
-/** Refuses the rows of a move or a restore that a table would not store as they are, on every node. */
+/**
+ * Refuses the rows of a move or a restore that a table would not store as they are, on every node.
+ *
+ * The rows come from another object, whose table can differ from that of the replicated class. If a column is `TEXT`
+ * there and `INTEGER` here, the key `'007'` would silently become 7. If the source lacks a column whose default is
+ * `random()`, each node would store another value. So `importPages` calls these checks for each page of rows, on the
+ * leader, and the copy fails with an error that says what to change.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { listed, quoted, toRead } from "../../sql/table-shape.ts";
@@ -16,7 +23,7 @@ export interface SourceColumns {
   /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
-  /** Those of the columns, by `typesOf`. 0.2.0 sends none. */
+  /** The types of the columns, as `typesOf` returns them. 0.2.0 sends none. */
   readonly types?: readonly string[];
   /** The columns that the source computes. The rows have no values for them. */
   readonly generated?: readonly string[];

@@ -1,4 +1,11 @@
-/** Tries whether a snapshot can copy the tables of a class. */
+/**
+ * Tries whether a snapshot can copy the tables of a class.
+ *
+ * A class can create tables that work on its present nodes, but that a snapshot can't read or install. That would show
+ * only when a new or lagging node needs one, and can't catch up. So after a change of the tables, the leader runs a
+ * whole snapshot against its own database, in a transaction that it undoes (`requireCopies`). If that fails, so does
+ * the change.
+ */
 
 import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";

@@ -1,4 +1,11 @@
-/** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
+/**
+ * Copies the tables of a plain object while it serves, range by range, and then again what has changed.
+ *
+ * An ordinary ("plain") Durable Object can have more data than it could send while its callers wait. So a move copies
+ * the tables while writes go on, and remembers a digest for each range of keys that it has sent. Each further `update`
+ * reads all ranges again, and sends only those whose digest has changed. `copyTables` repeats that until few are left,
+ * and makes the last pass while calls wait.
+ */
 
 import { pause } from "../../support/time.ts";
 import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/definitions.ts";
@@ -17,18 +24,24 @@ interface CopiedTable extends TableShape {
   readonly search?: string;
 }
 
-/** A part of a table as it was sent. */
+/**
+ * A range of keys as it was last sent: after `after`, up to and including `upTo`. Null stands for an end of the table.
+ */
 interface Range {
   readonly table: CopiedTable;
   readonly after: Row | null;
   readonly upTo: Row | null;
-  /** Of its page. Null if it was not sent yet. */
+  /** The digest of its rows. Null if it was not sent yet. */
   readonly digest: string | null;
-  /** Set if a unique index has refused its page. The replicated object then has no rows in this range. */
+  /**
+   * The error, if a unique index of the replicated object has refused these rows. That happens when a unique value has
+   * moved here from a range that was sent earlier. The replicated object then has no rows in this range, and the next
+   * pass sends it again.
+   */
   readonly collision?: unknown;
 }
 
-/** Other calls come in between after this much was read. */
+/** The copy pauses after it has read this many bytes, so that the object can serve other calls. */
 const breakAfterBytes = 2_000_000;
 
 export class TableCopy {

@@ -1,4 +1,11 @@
-/** Reads the rows of a replicated object for an export, some megabytes at a time. */
+/**
+ * Reads the rows of a replicated object for an export, some megabytes at a time.
+ *
+ * A node answers these reads for `$admin.export()`, and for a move back to an ordinary ("plain") Durable Object. It
+ * keeps no state between them. The caller names ranges of keys, each with the digest of the rows that it already has.
+ * The node returns a page of rows for each range that has changed, and lists the ranges that did not fit into the
+ * answer.
+ */
 
 import { machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
@@ -15,9 +22,9 @@ import { classSchema, exportedSchema } from "./class-schema.ts";
 export const exportMethod = "#export";
 
 export interface ExportRange {
-  /** A page without rows. */
+  /** The table and the range of its keys, in the form of a page without rows. */
   readonly bounds: Page;
-  /** Of the page that the caller has. Null if it has none. */
+  /** The digest of the rows that the caller has for this range. Null if it has none. */
   readonly digest: string | null;
 }
 
@@ -42,7 +49,10 @@ export interface ExportAnswer {
 
 const answerBytes = 4_000_000;
 
-/** A restore empties the tables in reverse order. For each deleted parent, SQLite may read all rows that its children still have. */
+/**
+ * Returns the tables of an export, with parents before the tables that refer to them. A restore empties them in reverse
+ * order, because for each deleted parent SQLite may read all rows that its children still have.
+ */
 export function exportedTables(sql: Sql): readonly TableShape[] {
   const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
   return inRestoreOrder(parentsFirst(tables.map((table) => ({ ...readShape(sql, table), table }))));

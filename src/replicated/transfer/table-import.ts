@@ -1,4 +1,14 @@
-/** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
+/**
+ * Takes rows of another object's tables into a replicated one, a range of keys at a time.
+ *
+ * This is the receiving side of a move from an ordinary ("plain") Durable Object, and of a restore from an export.
+ * Either is a "copy", and has a number that rises with the time. The sender cuts each table into "pages", and sends
+ * them as commands. The leader passes each such "step" to `importPages`, which replaces all rows in the page's range of
+ * keys. So a page can be sent again when its rows have changed at the source.
+ *
+ * An attempt can be given up while its pages are still on their way, and the object can lose earlier steps in a
+ * recovery. So each step is first checked against the latest copy and the count of its steps.
+ */
 
 import { ByteWriter } from "../../bytes/records.ts";
 import { settingSequence, withKeyIndexes } from "../../sql/definitions.ts";
@@ -63,7 +73,7 @@ type Row = readonly Exact[];
 
 /** The present rows of a table, from one key to another. */
 export interface TablePage extends SourceColumns {
-  /** Grows from one copy to the next. */
+  /** The number of the move or restore that this page belongs to. A later one has a higher number. */
   readonly copy: number;
   readonly table: string;
   /** The id of the plain object that a move comes from. */
@@ -76,8 +86,9 @@ export interface TablePage extends SourceColumns {
   readonly upTo?: Row | null;
   readonly rows?: readonly Row[];
   /**
-   * These three as blocks of a snapshot's page, in their place. 0.2.0 sends only them, and fails on a page without
-   * them: it would change some values.
+   * `after`, `upTo` and `rows` in the encoding of a snapshot, which keeps all values exact. A page has either this
+   * field or those three. 0.2.0 sends only the three, and fails on a page without them, which is intended: it would
+   * change some values.
    */
   readonly exact?: Uint8Array;
   /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
@@ -90,13 +101,19 @@ export interface TablePage extends SourceColumns {
   readonly exported?: readonly string[];
   /** The definitions of a wrapped object. Its export has them, and so does the first step of a restore. */
   readonly schema?: readonly SchemaEntry[] | undefined;
-  /** Whether that step will have them. */
+  /**
+   * Set on a page with `isCheck` if the restore will bring `schema`. A wrapped class then has no table to check it
+   * against.
+   */
   readonly hasSchema?: boolean;
   /** Whether to check only that the table would take these rows. */
   readonly isCheck?: boolean;
-  /** Of an object that has moved in. Each page of its export has it, and so does the first step of a restore. */
+  /**
+   * The id that the object has brought along from its plain class. Each page of its export has it, and so does the
+   * first step of a restore.
+   */
   readonly identity?: Identity | undefined;
-  /** Whether the object must have taken no write since a `HoldStep`. */
+  /** Whether the step fails unless the object's writes have been paused ever since a `HoldStep`. */
   readonly needsHold?: true;
   /** Whether it completes its restore. */
   readonly isLast?: boolean;
@@ -117,23 +134,31 @@ export interface Adoption {
 }
 
 export interface ImportHost {
-  /** For a wrapped class. The journals of migrators then fit the tables, because both come from the source. */
+  /**
+   * Given for a class from `replicate()`, which takes over the tables of the source. The journal in which a migrator
+   * lists its migrations then needs no check, because it comes from the same source as the tables.
+   */
   readonly adoption?: Adoption;
-  /** Not recorded. */
+  /** The node's database itself. Writes through this handle do not enter the record for the log. */
   readonly sql: Sql;
   readonly recorder: Recorder;
   readonly capture: RowCapture;
   readonly runner: Pick<Runner, "undone">;
 }
 
-/** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
+/**
+ * A call takes no further page once it has recorded this many bytes, or has deleted `maxDeletedBytes`. The sender sends
+ * the rest again. The limit leaves space in the record for the slice or page that crosses it.
+ */
 const fullRecordBytes = 3_000_000;
-/** A step also records its own progress. */
+/** The most bytes that the inserts of one call may record. The rest of the limit is for the marks of its progress. */
 const maxInsertBytes = maxChangeBytes - 50_000;
 const maxDeletedBytes = 20_000_000;
 
 /**
- * `copy` is negative from the first change of a restore to its last. Nodes of 0.2.0 have no other column for that.
+ * Creates the table with the number of the latest copy. That number is negative from the first change of a restore to
+ * its last, which shows that the rows are incomplete. The sign serves as the flag because nodes of 0.2.0 have no other
+ * column.
  */
 export function createImports(sql: Sql): void {
   sql.exec(
@@ -368,7 +393,10 @@ function insert(capture: RowCapture, table: WatchedTable, inserts: readonly Chan
   return changes;
 }
 
-/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
+/**
+ * Stores a part of a large page. Its table is created through the log, because a node of 0.2.0 does not create it
+ * itself.
+ */
 function keepPart(sql: Sql, { position, bytes }: PagePart): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
   sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);

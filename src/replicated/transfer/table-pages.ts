@@ -1,4 +1,10 @@
-/** Reads a table as pages, each with the rows from one key to another. */
+/**
+ * Reads a table as pages, each with the rows from one key to another.
+ *
+ * Moves and exports send tables in this form. A page covers the keys after `after`, up to and including `upTo`, and
+ * null stands for an end of the table. Its receiver replaces all rows of that range, so a page also tells which rows
+ * are gone.
+ */
 
 import { countingTables, readSequences } from "../../sql/definitions.ts";
 import { encodePage } from "../../sql/page-codec.ts";

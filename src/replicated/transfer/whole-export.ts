@@ -1,4 +1,10 @@
-/** Exports a small replicated object in one piece, with the calls and the format of 0.3.0. */
+/**
+ * Exports a small replicated object in one piece, with the calls and the format of 0.3.0.
+ *
+ * `$admin.export()` calls this in the Worker. An object of several megabytes takes several reads, and can change
+ * between them. So each further round sends the digests of the pages that it has, and gets only those that have
+ * changed. When a round needs only one read, all pages are known to be those of that moment.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { propose, read } from "../calls/object-calls.ts";
@@ -7,7 +13,7 @@ import { encodeWhole } from "./export-format.ts";
 import { type ExportAnswer, exportMethod, type ExportRange, type ExportRequest } from "./table-export.ts";
 import type { Page } from "./table-pages.ts";
 
-/** An isolate has 128 MB, and holds an export up to three times. */
+/** An isolate has 128 MB, and an export is in its memory up to three times. */
 const maxExportBytes = 32_000_000;
 const maxRounds = 10;
 
