@@ -1,4 +1,11 @@
-/** Hands the client's end of each socket to the calling Worker, with a lifeline for its `SocketWatchdog`. */
+/**
+ * Hands the client's end of each socket to the calling Worker, with a lifeline for its `SocketWatchdog`.
+ *
+ * The `fetch` of a class from `replicate()` runs as a command, and a WebSocket can't travel in a command's result. So
+ * the leader keeps the socket here, and returns a "claim" with its id. The Worker then collects the socket in a second
+ * request. It also asks for a "lifeline", another socket on which the node echoes probes, so that the Worker can tell
+ * whether the node hangs.
+ */
 
 import { callIdBytes, nameOfCall } from "../codec/call-codec.ts";
 import { type Claim, collectHeader } from "../codec/claim.ts";

@@ -1,4 +1,11 @@
-/** The hibernation API of a wrapped class, on the platform's own sockets at the node that runs the class. */
+/**
+ * The hibernation API of a wrapped class, on the platform's own sockets at the node that runs the class.
+ *
+ * A wrapped class is an ordinary Durable Object class that was passed to `replicate()`. Its WebSockets are not
+ * replicated: the leader "hosts" them, and they close when another node leads, so that the clients connect again. The
+ * platform passes each event of a socket to this class. It runs the handler as a "segment", whose writes are replicated
+ * like those of a call. What the class sends waits until those have committed (`GatedSocket`).
+ */
 
 import { messageRequests } from "../../node/metrics/usage-meter.ts";
 import type { Node } from "../../node/node.ts";
@@ -16,7 +23,7 @@ export interface SocketHost {
   readonly instances: Instances;
   /** The context with the real sockets. */
   readonly own: DurableObjectState;
-  /** That of the present code. */
+  /** Returns the gates of the instance to which the running code belongs. */
   life(): Life | undefined;
   /** Starts the node if it has left memory. */
   node(): Node | undefined;
@@ -30,11 +37,14 @@ type Handle = (object: Partial<DurableObject>, life: Life) => unknown;
 /** The attachment of a socket that a reset has closed. Its close event can come after a hibernation, and must run no handler. */
 const forgotten = "durable-raft: forgotten";
 
-/** The sockets outlast a hibernation, and no other end of an instance. */
+/** The sockets survive a hibernation. They are closed when the instance of the class ends for any other reason. */
 export class HostedSockets {
   readonly clientEnds: ClientEnds;
   private readonly host: SocketHost;
-  /** The oldest first. The platform's list loses a socket before the turn of its close handler. */
+  /**
+   * The class's sockets, the oldest first. We keep our own list, because the platform's loses a socket before the
+   * segment of its close handler runs.
+   */
   private readonly hosted = new Set<GatedSocket>();
   private readonly known = new WeakMap<WebSocket, GatedSocket>();
   private inbox = new SocketInbox<string | ArrayBuffer>();
@@ -138,7 +148,7 @@ export class HostedSockets {
     if (one === undefined) return this.clientEnds.cut(socket);
     await this.event(one, async (object, life) => {
       one.ended();
-      // It stays listed for this turn, even if the handler goes on.
+      // It stays listed for this segment, even if the handler goes on.
       life.post(() => this.hosted.delete(one));
       try {
         await handle(object, life);
@@ -150,7 +160,7 @@ export class HostedSockets {
   }
 
   /**
-   * Runs a handler in a turn of its own, and ends when all that it has sent has left. That takes confirmed leadership even if it
+   * Runs a handler in a segment of its own, and ends when all that it has sent has left. That takes confirmed leadership even if it
    * has sent nothing, so a leader that is cut off soon closes a client that sends. As in a plain object, an error is only logged.
    */
   private async event(one: GatedSocket, handle: Handle): Promise<void> {

@@ -1,4 +1,9 @@
-/** Random numbers that follow from a seed, so that each node draws the same. */
+/**
+ * Random numbers that follow from a seed, so that each node draws the same.
+ *
+ * While a replicated method runs, `Math.random` and the random functions of `crypto` draw from a `Chance`
+ * (`deterministic-globals.ts`). A class can use the results as secrets, so the generator is a cipher.
+ */
 
 /** ChaCha20 (RFC 8439, section 2.3): some of its numbers do not reveal the others. */
 export class Chance {

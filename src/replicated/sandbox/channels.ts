@@ -1,11 +1,22 @@
-/** Holds back what a class sends within a call that has already left: the chunks of an upload, and the results of callbacks. */
+/**
+ * Holds back what a class sends within a call that has already left: the chunks of an upload, and the results of
+ * callbacks.
+ *
+ * Nothing may leave a class from `replicate()` before its earlier writes are committed, so its calls wait at an "output
+ * gate". But a call can carry a stream or a callback, through which the class sends more later. Suppose that it writes
+ * a row, and then feeds a chunk about that row into a running upload. That chunk must wait too. So `gated-calls.ts` and
+ * `global-fetch.ts` replace such arguments with the gated ones from this file.
+ */
 
 import { type Gates, presentInstance, unlessDropped, whenReleased } from "./gates.ts";
 import { keepContext } from "./late-code.ts";
 
 type Entry = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
-/** The sides of transform streams whose length is unknown. */
+/**
+ * The sides of transform streams whose length is unknown. They can be byte streams like the runtime's bodies, but the
+ * class feeds them, so they are gated.
+ */
 export const transformed = new WeakSet<object>();
 
 /**
@@ -53,7 +64,7 @@ function isOfBytes(stream: ReadableStream): boolean {
   }
 }
 
-/** Returns a function that runs code of the present instance in a turn. Its result or error waits for the commit. */
+/** Returns a function that runs code of the present instance in a segment. Its result or error waits for the commit. */
 export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   const [instance, inContext] = [presentInstance(), keepContext()];
   const inSegment: Entry = async (work) => {

@@ -1,4 +1,11 @@
-/** Holds back what a class sends over a connection of its own: a TCP socket, or a WebSocket that it has accepted. */
+/**
+ * Holds back what a class sends over a connection of its own: a TCP socket, or a WebSocket that it has accepted.
+ *
+ * Nothing may leave a replicated class before its earlier writes are committed. A connection outlasts the call that
+ * opened it, so each write to it has to wait at that "output gate" by itself. `ways-out.ts` installs these interceptors
+ * on the platform's prototypes, for the whole isolate. Each asks `presentOutput` whether the running code belongs to a
+ * replicated class, and passes on the calls of all other code unchanged.
+ */
 
 import { asOfNow } from "./binding-values.ts";
 import { gatedUpload, transformed } from "./channels.ts";
@@ -8,7 +15,10 @@ import { intercept, type Interceptor } from "./global-patch.ts";
 import { outsideRuns } from "./late-code.ts";
 import { tieToInstance } from "./socket-listeners.ts";
 
-/** `connect` can't be replaced, and its streams have no mark. So each stream counts as a connection unless it is known to be local. */
+/**
+ * The streams that are known not to be connections. We can't wrap `connect` of `cloudflare:sockets`, and nothing
+ * distinguishes its streams. So every other writable stream counts as a connection.
+ */
 const localStreams = new WeakSet<object>();
 const writers = new WeakMap<WritableStream, WritableStreamDefaultWriter>();
 const lastWrites = new WeakMap<WritableStream, Promise<void>>();
@@ -33,8 +43,8 @@ function isConnection(stream: unknown): boolean {
 }
 
 /**
- * Code often releases its lock right after a write. So a write that was held back uses the writer that has the lock by then,
- * or takes the lock for a moment.
+ * Intercepts `getWriter`, so that `write` and `close` wait at the output gate. Code often releases its lock right after
+ * a write. So a gated write uses the writer that has the lock by then, or takes the lock for a moment.
  */
 export const holdWriter: Interceptor = (real, args, stream: WritableStream) => {
   const output = isConnection(stream) && !stream.locked ? presentOutput() : undefined;

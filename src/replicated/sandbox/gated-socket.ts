@@ -1,4 +1,10 @@
-/** Shows a wrapped class one of its sockets, whose `send` and `close` pass the output gate. */
+/**
+ * Shows a wrapped class one of its sockets, whose `send` and `close` pass the output gate.
+ *
+ * A wrapped class is one from `replicate()`. Suppose that it stores a chat message and sends it to all clients. If the
+ * write then fails to commit, they have seen a message that does not exist. So we replace `send` and `close` on each of
+ * its sockets, and queue the real calls at the "output gate", which runs them once a majority has the earlier writes.
+ */
 
 import { utf8Bytes } from "../../bytes/records.ts";
 import { limitsCloseReasons } from "../../support/observed.ts";
@@ -49,7 +55,7 @@ export class GatedSocket {
     return this.socket;
   }
 
-  /** Called in the turn of its last event. */
+  /** Called in the segment of its last event. */
   ended(): void {
     this.hasClosed.there = true;
     // Depending on the compatibility date, the runtime has already replied to the close frame.

@@ -1,4 +1,10 @@
-/** Fires the timers of an instance with gates in turns of their own, and stops them when it is dropped. */
+/**
+ * Runs the timers of an instance that may wait for the outside, and stops them when it is dropped.
+ *
+ * A timer's callback in a class from `replicate()` can write. If it ran straight from the runtime, it would be outside
+ * of any transaction that records its writes. So the wrapped `setTimeout` and its relatives call `startTimer`. When the
+ * real timer fires, the callback waits at the instance's input gate, and then runs in a "segment" of its own (`Life`).
+ */
 
 import { type Gates, presentGates, presentInstance } from "./gates.ts";
 import { keepContext, outsideRuns } from "./late-code.ts";
@@ -37,7 +43,7 @@ export function startTimer(
     if (name !== "setInterval") release();
     (callback as Callback)(...given);
   };
-  // An interval can be shorter than the wait for its turn. It then skips ticks, so that they do not pile up.
+  // An interval can be shorter than the wait for its segment. It then skips ticks, so that they do not pile up.
   const tick = (...given: unknown[]): void => void (!isDue && inContext(() => fire(given)));
   const timer = outsideRuns(() => real(tick, ...rest));
   const key = keyOf(timer);
@@ -47,7 +53,7 @@ export function startTimer(
   return timer;
 }
 
-/** Call it when code clears a timer, which may be waiting for its turn already. */
+/** Call it when code clears a timer, which may be waiting for its segment already. */
 export function endTimer(timer: unknown): void {
   pending.get(presentGates() as Gates)?.get(keyOf(timer))?.();
 }

@@ -1,4 +1,11 @@
-/** Stands between a class and the global `fetch`, whether that is the platform's, a tracer's or the mock of a test. */
+/**
+ * Stands between a class and the global `fetch`, whether that is the platform's, a tracer's or the mock of a test.
+ *
+ * A request of a replicated class must not leave before the class's earlier writes are committed. So `ways-out.ts`
+ * wraps the global `fetch` with `holdFetch`, for the whole isolate. A call from such a class waits at its "output
+ * gate", and a call from any other code passes. A `movable` object also uses the wrapper, to learn which requests are
+ * still open before it moves.
+ */
 
 import { asOfNow } from "./binding-values.ts";
 import { gatedRequest, gatedUpload } from "./channels.ts";
@@ -14,10 +21,16 @@ type Send = (...args: unknown[]) => unknown;
 type Watcher = () => () => void;
 
 const watchers = asyncStorage<Watcher>();
-/** Takes the signal of a released call past a replacement of `fetch`, in case that calls the platform's. */
+/**
+ * The signal that aborts a request if its instance is dropped. A tracer or a mock gets the class's arguments unchanged,
+ * so the signal travels in the async context, in case that replacement calls the platform's `fetch`.
+ */
 const signals = asyncStorage<AbortSignal>();
 
-/** Reports each `fetch` of the code that follows from `work`, if the package holds the ways out and has the async context. */
+/**
+ * Reports each `fetch` of the code that follows from `work`. That needs Node.js compatibility, and `holdWaysOut` must
+ * have wrapped `fetch`.
+ */
 export function watchingFetches<Result>(watcher: Watcher, work: () => Result): Result {
   return watchers === undefined ? work() : watchers.run(watcher, work);
 }

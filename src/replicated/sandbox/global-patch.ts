@@ -1,4 +1,11 @@
-/** Replaces globals, for a while or for good. */
+/**
+ * Replaces globals, for a while or for good.
+ *
+ * A `Loan` replaces globals such as `Date.now` while one replicated method runs, and puts the originals back at its
+ * `end`. The platform can stop a method without running `finally`, so each replacement first checks for that
+ * (`endLostRun`). `intercept` wraps a function for the life of the isolate, and leaves it to the wrapper to pass on the
+ * calls of other code.
+ */
 
 import { endLostRun } from "./lost-run.ts";
 
@@ -9,7 +16,10 @@ export class Loan {
     return this.undo.length > 0;
   }
 
-  /** A library can keep the function, as `uuid` does at its first use. After the loan it stands for the present one. */
+  /**
+   * Replaces a function. A library can keep the replacement, as `uuid` does at its first use. So after the loan, it
+   * calls whatever function the property has then.
+   */
   lend(owner: object, name: string, during: (...args: never[]) => unknown): void {
     const present = (): typeof during => (this.isOpen ? during : (Reflect.get(owner, name) as typeof during));
     const value = function (...args: unknown[]): unknown {

@@ -1,4 +1,8 @@
-/** Finds the life of an instance whose class may wait. */
+/**
+ * Finds the life of an instance whose class may wait.
+ *
+ * A `Life` has the input gate and the output gate of one instance of a class from `replicate()`.
+ */
 
 import { gatesOf } from "./gates.ts";
 import type { Life } from "../wrapped/life.ts";

@@ -1,4 +1,11 @@
-/** Restores the globals and bindings after a run that the platform has ended without `finally`, as at its CPU limit. */
+/**
+ * Restores the globals and bindings after a run that the platform has ended without `finally`, as at its CPU limit.
+ *
+ * While a replicated method runs, `Date.now`, `fetch` and the bindings are replaced for the whole isolate. If the
+ * platform stops that method, all other code would keep a frozen clock and a `fetch` that throws. Nothing reports such
+ * an end. So each replacement, when it is used, tries to reach the storage of the run's object. If that throws, other
+ * code is running, and the run must be over.
+ */
 
 import { type MethodRun, presentRun } from "./late-code.ts";
 

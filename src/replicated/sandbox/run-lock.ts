@@ -1,9 +1,18 @@
-/** Lets one object of the isolate at a time have a method that awaits. */
+/**
+ * Lets one object of the isolate at a time have a method that awaits.
+ *
+ * All objects of an isolate share 128 MB. If many of them ran such a method at the same moment, each could keep
+ * megabytes of changes in memory while it waits for its next event. So `Methods` takes this lock before the method, and
+ * it is released once the record for the log is encoded.
+ */
 
 import { isolate } from "../../support/memory.ts";
 import type { Steps } from "../base/steps.ts";
 
-/** A method needs a few events to end. If none begins in so many, the holder has been reset. */
+/**
+ * A waiting object takes the lock by force if no method has begun for this many events. A method needs only a few
+ * events to end, so its holder must have been reset.
+ */
 const maxIdleEvents = 200;
 
 interface Lock {

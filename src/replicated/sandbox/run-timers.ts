@@ -1,7 +1,13 @@
 /**
- * Fires the timers without a delay that a run of a method starts between its microtasks, so that all its code ends before the next event.
+ * Fires a method's timers without a delay between its microtasks, so that all its code ends before the next event.
  *
- * A class that may wait gets real timers, which let other calls in. Only its transactions can't wait, and keep these. `node:timers`, and a timer function that a module has read before `wrapTimers`, remain real timers.
+ * A replicated method must end within its transaction, and so can't wait for a real timer. But some libraries call
+ * `setTimeout(next, 0)` only in order to yield. So we wrap the global timer functions, and give each `Run` a
+ * `RunTimers`, which imitates such an "instant" timer with microtasks.
+ *
+ * A class that may wait for the outside gets real timers, which let other calls in. Only its transactions can't wait,
+ * and keep the instant ones. `node:timers`, and a timer function that a module has read before `wrapTimers`, remain
+ * real timers.
  */
 
 import { endTimer, startTimer } from "./gated-timers.ts";
@@ -11,7 +17,10 @@ import { type MethodRun, presentRun } from "./late-code.ts";
 import { endLostRun } from "./lost-run.ts";
 import { quiet, quietMicrotasks } from "../base/steps.ts";
 
-/** Code that polls for the outside would never end. */
+/**
+ * After this many instant timers in one run, further ones count as real. Code that polls for the outside would
+ * otherwise never end.
+ */
 const maxInstantTimers = 10_000;
 
 type Callback = (...args: unknown[]) => unknown;
@@ -80,8 +89,9 @@ let taker: RunTimers | undefined;
 let wrapped: unknown;
 
 /**
- * Gives these the timers of all code, or with undefined each run its own again. Nothing shows which microtask of a run is its last. So
- * the global functions stay wrapped, and recognize a run by its async context.
+ * Lets `timers` take every timer that is started from now on, whichever code starts it. With undefined, each run gets
+ * only its own again. Nothing shows which microtask of a run is its last, so the global functions stay wrapped, and
+ * recognize a run by its async context.
  */
 export function takeAllTimers(timers: RunTimers | undefined): void {
   taker = timers;

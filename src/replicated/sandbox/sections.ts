@@ -1,16 +1,27 @@
-/** Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform does. */
+/**
+ * Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform
+ * does.
+ *
+ * Each such callback is a "section". Suppose that a method starts two `storage.transaction()`s in a `Promise.all`. The
+ * platform runs the second after the first, and the class relies on that. Here the whole call is already one
+ * transaction, so the library only imitates them, and has to keep that order itself. This file serves classes whose
+ * calls end within their command. One that may wait for the outside uses `CriticalSections`.
+ */
 
 import { asyncStorage } from "./late-code.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
 interface Section {
-  /** Null when the turn has ended, because the callbacks that it has left keep it. */
+  /**
+   * The call that it belongs to. Null once the section has ended, because callbacks that it has left would keep the
+   * call in memory.
+   */
   call: object | null;
   readonly outer: Section | undefined;
 }
 
 const present = asyncStorage<Section>();
-/** Settles when all work has ended that a call or turn has passed. */
+/** For each call or section, a promise that settles when all sections that it has requested so far have ended. */
 const latest = new WeakMap<object, Promise<unknown>>();
 /** For each call, the functions that start its waiting work. */
 const waiting = new WeakMap<object, Set<() => void>>();
@@ -53,7 +64,10 @@ export function startNested(call: object): boolean {
   return true;
 }
 
-/** Lets all work start that waits for its turn. Otherwise its writes would be missing, and its library could keep a lock for good. */
+/**
+ * Lets all waiting sections of a call start. Otherwise their writes would be missing, and their library could keep a
+ * lock for good.
+ */
 export function* finishSections(call: object, progress: () => number): Steps<void> {
   for (let idle = 0; isWaiting(call);) {
     const before = progress();

@@ -1,8 +1,14 @@
-/** Bounds the messages that wait for a turn of a wrapped class, because the platform can't slow their senders down. */
+/**
+ * Bounds the WebSocket messages that wait for their handler, because the platform can't slow their senders down.
+ *
+ * A class from `replicate()` handles no messages while a commit is under way, but the platform goes on delivering them.
+ * One fast client could fill the leader's memory that way. So each message waits in this inbox, and beyond a limit the
+ * client with the most waiting bytes is disconnected.
+ */
 
 import type { Closing } from "../codec/lifeline.ts";
 
-/** One more message of any size is taken while there are fewer. */
+/** The limit for all waiting messages together. While it is not exceeded, one more message of any size is accepted. */
 const maxWaitingBytes = 16 * 1024 * 1024;
 /** The memory of a waiting event beside its data. */
 const eventBytes = 1024;
@@ -16,7 +22,9 @@ interface Sender<Message> {
 
 export class SocketInbox<Message> {
   private readonly senders = new Map<object, Sender<Message>>();
-  /** No later message of these may pass the ones that were discarded. */
+  /**
+   * The sockets whose messages were discarded. Their later messages are discarded too, so that the class sees no gap.
+   */
   private readonly closed = new WeakSet<object>();
   private bytes = 0;
 

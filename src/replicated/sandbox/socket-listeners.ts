@@ -1,4 +1,11 @@
-/** Leads the events of a WebSocket on which a wrapped class has called `accept()` through its gates. */
+/**
+ * Leads the events of a WebSocket on which a wrapped class has called `accept()` through its gates.
+ *
+ * A wrapped class is one from `replicate()`. The runtime would call its listeners directly, outside of any transaction
+ * that records their writes. So `ways-out.ts` intercepts `accept` and `addEventListener` with these functions. Each
+ * event waits at the instance's input gate, and its listener runs in a "segment", which is such a transaction. What the
+ * class sends waits at the output gate until those writes are committed.
+ */
 
 import { isVanished, reconnect } from "../codec/lifeline.ts";
 import { GatedSocket } from "./gated-socket.ts";

@@ -1,10 +1,19 @@
-/** Notices when the disk or the account refuses any statement during a method, also if the method catches the error. */
+/**
+ * Notices when the disk or the account refuses any statement during a method, also if the method catches the error.
+ *
+ * Suppose that the leader's disk is full, and a method catches that error and returns "sold out". That result is true
+ * of this node only, and must not enter the log. So the machine reaches its database through this wrapper, which
+ * remembers such an error. `Methods` calls `throwIfAny` after each run, and the node then fails in place of the call.
+ */
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { failureOf, isStorageFailure, StorageFailure } from "../base/replicated-class.ts";
 
-/** A class may be able to cause other codes in the library's statements, and would then end every node. */
+/**
+ * Matches the codes of SQLite that are not remembered: all but a full disk and an I/O error. A class may be able to
+ * cause those in the library's statements, and would then end every node.
+ */
 const otherCode = /^SQLITE_(?!FULL|IOERR)/;
 
 export class StorageFaults implements Sql {

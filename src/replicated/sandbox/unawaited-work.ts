@@ -1,17 +1,24 @@
 /**
  * Notices when work that a method does not await is cut short, because its writes would be missing without an error.
  *
- * As in a plain object, an error in such work does not fail the call. An uncaught refusal of a timer does. In an `async`
- * method, so do a refused `fetch` and work of `ctx.waitUntil` that outlasts the call, unless the method has called a binding.
- * The `waitUntil` of `cloudflare:workers` hides all of these from the call.
+ * Suppose that a method calls `void this.refresh()`, which awaits `fetch` and then writes. A method that may not wait
+ * is refused that `fetch`, but no code awaits the error. The call would succeed without the write. So each `Run` has an
+ * `UnawaitedWork`, which watches the refusals, the unhandled rejections and `ctx.waitUntil`.
+ *
+ * As in an ordinary Durable Object, an error in such work does not fail the call. An uncaught refusal of a timer does.
+ * In an `async` method, so do a refused `fetch` and work of `ctx.waitUntil` that outlasts the call, unless the method
+ * has called a binding. The `waitUntil` of `cloudflare:workers` hides all of these from the call.
  */
 
 import type { DeferredCall } from "../base/gates.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
-/** After so many in one call, timers with a delay are real ones, and `fetch` never settles. */
+/**
+ * After this many refusals in one call, the code seems to catch them in a loop. Timers with a delay are then real ones,
+ * and `fetch` never settles.
+ */
 const maxRefusals = 100;
-/** Node has none. */
+/** The events of the global scope. Node.js has none. */
 const events = globalThis as Partial<Pick<EventTarget, "addEventListener" | "removeEventListener">>;
 
 export class UnawaitedWork {

@@ -1,8 +1,13 @@
 /**
- * Lists the ways by which code of a class reaches the outside, and what holds each one back until a majority has its writes.
+ * Lists the ways by which code of a class reaches the outside, and what holds each one back until a majority has its
+ * writes.
  *
- * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is a list and no proof:
- * docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
+ * A class runs on the leader before its writes are committed. If it could send a request or a message at once, the
+ * receiver could learn of a write that is then lost. So `holdWaysOut` wraps each global and prototype by which data can
+ * leave. Each row of the table has the owner, the names of its members, and their interceptor.
+ *
+ * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is a list and no
+ * proof: docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
  */
 
 import { mayWrite } from "../../settings/format.ts";

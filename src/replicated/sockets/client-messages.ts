@@ -1,4 +1,14 @@
-/** Turns what clients send over their WebSockets into calls of `onMessage`, in the order of each client. */
+/**
+ * Turns what clients send over their WebSockets into calls of `onMessage`, in the order of each client.
+ *
+ * A client of `durable-raft/live` is connected to the nearest node, which need not lead. That node's `ClientCalls`
+ * queues the messages of each client in an inbox, and sends those of all clients to the leader in batches. `Live`
+ * returns each result once this node has applied the call.
+ *
+ * A client numbers its messages, and after a lost connection sends all unanswered ones again. The id of a call follows
+ * from that number, so each takes effect once. So whenever a message can't be accepted, we simply close the connection,
+ * and take no later one that could overtake it.
+ */
 
 import { sha256 } from "../../bytes/digest.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
@@ -13,23 +23,33 @@ export interface ClientCallsHost {
   callAll(calls: readonly WriteCall[]): Promise<readonly boolean[]>;
 }
 
-/** The browser side repeats a message for a minute at most. */
+/**
+ * How long the object keeps the result of a message, to recognize a repetition. A client repeats one for a minute at
+ * most.
+ */
 const keptMs = 5 * 60_000;
-/** A message that has waited here for longer is dropped. Another node may have passed it on, and the object may soon forget that. */
+/**
+ * A message that has waited here for longer is dropped. Its client may have sent it through another node meanwhile, and
+ * once the object has deleted that result, this copy would take effect a second time.
+ */
 const maxWaitMs = 2 * 60_000;
 const maxMessageLength = 65_536;
-/** So many messages of a client may wait for an answer. */
+/** The most messages of one client that may wait for an answer. */
 const maxOpenMessages = 1000;
-/** So many, with so many characters, take part in one call to the leader. */
+/** The most messages, and the most characters, in one request to the leader. */
 const batchMessages = 100;
 const batchLength = 4 * maxMessageLength;
-/** The most calls to the leader at once. An object has few (`CallBudget`). */
+/** The most requests to the leader at once. An object has only six connections, and Raft needs some (`CallBudget`). */
 const maxRequests = 2;
 /** A waiting message is in memory as text, and later as a call. */
 const messageCopies = 2;
-/** Up to this load of the budget a client's first long message is accepted, so that a fast client cannot stop the others. */
+/**
+ * Waiting messages count towards a memory budget of the isolate, and at a load of 1 a client with many waiting bytes is
+ * disconnected. A client's first long message is still accepted up to this load, so that one fast client cannot stop
+ * the others.
+ */
 const firstMessageLoad = 1.5;
-/** The same for a client whose messages are short together. */
+/** The same limit for a client whose waiting messages are short even when taken together. */
 const shortMessagesLoad = 1.75;
 /** The event and the call of a message take as much memory as so many characters. */
 const overheadLength = 1024;
@@ -53,12 +73,18 @@ interface Inbox {
   hasFailed: boolean;
   /** The id of the last accepted message. */
   lastId?: number;
-  /** What the client is told after the answers to the accepted messages. Without these it would send as many again. */
+  /**
+   * The error with which the connection ends. It is sent only after the answers to the accepted messages, because
+   * without those the client would send as many again.
+   */
   refusal?: string;
 }
 
 interface WaitingCalls {
-  /** By name. One that an earlier connection has sent, too, can get its answer while it waits. It is then removed. */
+  /**
+   * The calls by their names. If an earlier connection has sent the same message, its answer can come while the call
+   * waits here, and the call is then removed.
+   */
   readonly calls: ReadonlyMap<string, WriteCall>;
   readonly length: number;
   readonly sinceMs: number;
@@ -96,7 +122,8 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
-    // A connection outlives a message whose object has failed to start.
+    // A message can be lost while its connection stays open, if the object fails to start for it. `after` shows that
+    // gap.
     const hasGap = read.after !== undefined && read.after !== inbox.lastId;
     // The results of a client that does not read stay awaited.
     const isFull = viewer.awaited.size > maxOpenMessages;

@@ -1,4 +1,10 @@
-/** Connects clients of a Worker to the copy of a replicated object that is nearest to it. */
+/**
+ * Connects clients of a Worker to the copy of a replicated object that is nearest to it.
+ *
+ * A stub's `connect()` calls this in the Worker, with the request of a browser that uses `durable-raft/live`. It joins
+ * the application's options with the client's own parameters, such as the last message that it has seen, and opens a
+ * WebSocket to a node. There `Live` serves the connection.
+ */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -20,7 +26,10 @@ export interface ConnectOptions {
   readonly state?: string;
 }
 
-/** The platform stores so much for a WebSocket that hibernates. */
+/**
+ * The node keeps the encoded request with its WebSocket while it hibernates, and the platform stores only so much
+ * there.
+ */
 const maxRequestBytes = 14_000;
 
 /** Answers a request of `durable-raft/live`, or any other request with that module. */
@@ -61,7 +70,10 @@ async function requestOf(parameters: URLSearchParams, options: ConnectOptions): 
   };
 }
 
-/** Others see it, and must not be able to speak for this client. */
+/**
+ * Returns the id by which others see this connection. It is a hash, because the key would let them speak for this
+ * client.
+ */
 async function publicId(key: string): Promise<string> {
   return encodeHex((await sha256(`id:${key}`)).subarray(0, 8));
 }

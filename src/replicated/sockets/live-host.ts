@@ -1,4 +1,10 @@
-/** Connects the clients of a node with the group of its object. */
+/**
+ * Connects the clients of a node with the group of its object.
+ *
+ * A client of `durable-raft/live` can be connected to any node, but only the leader can change the object. `Live`
+ * therefore needs a way to propose commands: for the clients' messages, for the list of present clients, and to create
+ * the tables. `ClassHost` builds that here, from a `ClientCalls` and a `PresenceReporter`.
+ */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import type { Env } from "../../env.ts";

@@ -1,4 +1,15 @@
-/** Sends the messages of an object to the WebSockets that end at this node. */
+/**
+ * Sends the messages of an object to the WebSockets that end at this node.
+ *
+ * A method's `this.send()` stores a numbered message in a replicated table (`Messages`). Each client of
+ * `durable-raft/live`, here a `Viewer`, is connected to the nearest node. Whenever that node has applied commands, its
+ * machine calls `publish`, which sends each viewer the new messages of its topics. So no client sees a message before
+ * its commit, and all see the same order.
+ *
+ * A new client first gets the "state": the result of a read method, and the list of connected clients. One that returns
+ * names its last message and continues from there, or gets the state again if those messages have been deleted. A
+ * "frame" is the JSON text of one message.
+ */
 
 import { maxFullMs } from "../../node/streams/unread-bytes.ts";
 import type { Sink, Subscription } from "../../state-machine.ts";
@@ -27,7 +38,7 @@ export interface LiveHost {
   receive(live: Live, viewer: Viewer, message: string | ArrayBuffer): Promise<void>;
 }
 
-/** So many messages are read at a time. */
+/** How many messages one query reads. */
 const batchMessages = 64;
 /**
  * Further batches follow in the same event, up to this many messages for all connections, and this many characters for each.
@@ -37,13 +48,23 @@ const maxEventMessages = 16_384;
 const maxEventChars = 1024 * 1024;
 /** A connection with more unread bytes gets no further messages until it has read them. */
 const maxPendingBytes = 1024 * 1024;
-/** So many waiting connections continue with each commit. Each may need a read of its own. */
+/**
+ * A connection that is behind normally continues in an event of its own. On a busy node that comes late, and the
+ * messages may be deleted first. So this many of them also continue with each commit. The number is small, because each
+ * may need a read of its own.
+ */
 const maxHurried = 8;
-/** Messages that were read stay in memory beyond the present event only up to this length. No budget counts them. */
+/**
+ * The last messages that were read stay cached beyond the present event only up to this length, because no memory
+ * budget counts them.
+ */
 const maxKeptChars = 32 * 1024;
-/** Frames are joined up to this length. */
+/** Several frames are sent as one WebSocket message, up to this length. */
 const maxJoinedChars = 32 * 1024;
-/** After reading the connections of so many topics, an event sends no further client its state again. */
+/**
+ * The state lists the connections of each of a client's topics. Once an event has read those of this many topics,
+ * further clients that need their state again wait for a later event.
+ */
 const maxEventTopics = 4096;
 
 export class Live {
@@ -51,23 +72,31 @@ export class Live {
   private readonly messages: Messages;
   private readonly host: LiveHost;
   private readonly viewers = new Set<Viewer>();
-  /** How many of them have each topic. */
+  /** For each topic, how many viewers have it. */
   private readonly audiences = new Map<string, number>();
-  /** After a gap in the messages, all of them need these at once. */
+  /** The reads for the state. They are shared, because after a gap in the messages all viewers need them at once. */
   private readonly states = new SharedReads((method) => this.host.read(method));
   private readonly connected = new SharedReads((topic) => this.presence.jsonOf(topic));
-  /** Those that get nothing before they have read what they have. */
+  /** The viewers that get nothing more until they have read what was sent. */
   private readonly waiting = new Set<Viewer>();
-  /** Those that wait for the tables, with the index of the command that updates them. */
+  /**
+   * The viewers that can't get their state yet, each with the index of the command that creates or migrates the tables.
+   */
   private readonly early = new Map<Viewer, number>();
   /** The number of the newest message, as it was looked up last. */
   private last = 0;
   /** The messages that were read last: most connections need the same ones. */
   private lastRead: { readonly after: number; readonly isAlone: boolean; readonly frames: readonly Frame[] } | null =
     null;
-  /** What the connections that end here count towards `maxPresenceBytes`. They are reported only later. */
+  /**
+   * The bytes that this node's connections count towards `maxPresenceBytes`. The table has them only after the next
+   * report.
+   */
   private presenceBytes = 0;
-  /** The same for all nodes, as of a message. Each change of it sends one. */
+  /**
+   * The same sum for all nodes from the table, cached with the number of the newest message. Each change of it sends a
+   * message.
+   */
   private stored = { presenceBytes: 0, last: Number.NaN };
 
   constructor(messages: Messages, presence: PresentConnections, host: LiveHost) {
@@ -92,7 +121,7 @@ export class Live {
   /** Called after commands were applied and stored. */
   publish(): void {
     if (this.viewers.size > 0) this.check();
-    // The turn of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
+    // The event of a waiting connection comes late on a busy node, whose calls meanwhile delete old messages.
     const ready = [...this.waiting].filter(({ sink }) => sink.pendingBytes <= maxPendingBytes);
     for (const viewer of ready.slice(0, maxHurried)) if (viewer.position < this.last) this.sendMessages(viewer);
     for (const viewer of this.viewers) this.proceed(viewer);

@@ -1,10 +1,17 @@
-/** The messages that an object has sent to its topics, of which the newest are kept for connections that come back. */
+/**
+ * The messages that an object has sent to its topics, of which the newest are kept for connections that come back.
+ *
+ * `this.send()` only adds a numbered row to this replicated table, in the same transaction as the method's other
+ * writes. Each node then sends the rows that it has applied to its own clients (`Live`). A client remembers the last
+ * number that it has seen. After a lost connection it continues from there, at any node. If there is a gap before the
+ * oldest row, it gets the object's state again instead.
+ */
 
 import { numbersPerMs } from "../../protocol/membership.ts";
 import type { Sql } from "../../state-machine.ts";
 import { jsonUpTo } from "../codec/bounded-json.ts";
 
-/** `message` was sent by a method, the others tell who is connected. */
+/** `message` was sent by a method. The others announce that clients have connected or left. */
 export type MessageEvent = "message" | "joined" | "left";
 
 export interface SentMessage {
@@ -20,19 +27,33 @@ export interface SendingTime {
   readonly timeMs: number;
 }
 
-/** A connection that comes back later is told that it has missed something. */
+/**
+ * How many messages are kept, and for how long. A connection that comes back later is told that it has missed
+ * something.
+ */
 const keptMessages = 1000;
 const keptMs = 3_600_000;
-/** Unless a message has expired, only one of this many new ones deletes old ones: that costs each node more than the insertion. */
+/**
+ * Only one of this many new messages deletes old ones, unless one has expired. A deletion costs each node more than the
+ * insertion does.
+ */
 const deletionInterval = 16;
-/** So many old messages are deleted at most: by such a message, and by each timer, which a full object also has for this. */
+/**
+ * The most old messages that such a new message deletes, and that a timer does. A full object refuses calls, so it runs
+ * the timer for this purpose.
+ */
 const deletedAtOnce = { message: 3 * deletionInterval, timer: 100 } as const;
 
 const maxMessageLength = 65_536;
-/** A message that announces many connections can have more than a megabyte. */
+/**
+ * `after` stops at this many bytes, because a message that announces many connections can have more than a megabyte.
+ */
 const maxReadBytes = 1024 * 1024;
 const maxTopicLength = 256;
-/** After the loss of a majority, others may have seen so many messages that are gone. */
+/**
+ * A forced recovery skips this many numbers. Clients may have seen messages that were lost with the majority, and must
+ * not take new messages with the same numbers for those.
+ */
 const recoveryGap = 1_000_000;
 
 type MessageRow = { number: number; topic: string; event: MessageEvent; body: string };

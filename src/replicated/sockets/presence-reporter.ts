@@ -1,4 +1,11 @@
-/** Tells the object who is connected to this node, and says regularly that they still are. */
+/**
+ * Reports this node's clients to the object, and confirms regularly that they are still connected.
+ *
+ * `this.connected()` lists the clients of all nodes from a replicated table (`PresentConnections`). Only the node that
+ * has a socket knows when it opens or closes. So `Live` calls `changed`, and the reporter compares the real connections
+ * with the table, and proposes the difference as a "report". It also reports when nothing has changed, because the
+ * object removes the clients of a node that stays silent.
+ */
 
 import type { LiveRequest } from "./live-request.ts";
 import type { Attendance, Presence, PresentConnections } from "./presence.ts";
@@ -20,17 +27,28 @@ export interface Attended {
   readonly presence: PresentConnections;
 }
 
-/** The object lets the connections of a node leave that says nothing for `attendanceMs`. */
+/**
+ * The interval of reports without changes. The object removes the connections of a node that is silent for
+ * `attendanceMs`.
+ */
 const repeatMs = 6000;
 const retryMs = 1000;
-/** Each report is a message to all connections, so many that begin together are reported together. */
+/**
+ * The least time between two reports. Each leads to a message to all connections, so clients that connect at about the
+ * same time are reported together.
+ */
 const pauseMs = 500;
 /** How often this node looks whether it has applied its own report. */
 const applyMs = 50;
-/** A client whose connection was lost comes back soon. */
+/**
+ * How long we wait before we report that a connection has ended. A client whose connection was lost comes back soon.
+ */
 const goneAfterMs = 1000;
 const joiningPerCommand = 100;
-/** With the longest topics and the joining ones, a report still fits into a command. */
+/**
+ * The most ended connections in one report. With the longest topics, and with the new connections, it still fits into a
+ * command.
+ */
 const leavingPerCommand = 400;
 
 export class PresenceReporter {

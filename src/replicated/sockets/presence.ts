@@ -1,4 +1,11 @@
-/** Tracks the clients that are connected to each node of an object. */
+/**
+ * Tracks the clients that are connected to each node of an object.
+ *
+ * A client's WebSocket ends at the nearest node, but a method on the leader should be able to list all clients of a
+ * topic. So each node proposes the changes of its connections as an `Attendance` (`PresenceReporter`), and `apply`
+ * stores them in a replicated table. It also sends the topic a message that they have joined or left. A node that
+ * crashes reports nothing, so its connections expire unless it keeps reporting.
+ */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -31,10 +38,13 @@ export interface Attendance {
 
 /** A node that says nothing for this long has lost its connections. */
 export const attendanceMs = 15_000;
-/** So many connections of a lost node leave at a time, so that calls come in between. */
+/** The most connections of lost nodes that one command removes, so that calls come in between. */
 const leavingPerCommand = 100;
 
-/** Each node holds its part in memory for a report, and a client can get all of it in one message. */
+/**
+ * The limit for all listed connections of an object. Each node has its own in memory for a report, and a client can get
+ * all of them in one message.
+ */
 export const maxPresenceBytes = 4_000_000;
 const rowBytes = 100;
 

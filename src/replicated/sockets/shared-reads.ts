@@ -1,4 +1,10 @@
-/** Shares the result of a read among the connections that need it in the same event. */
+/**
+ * Shares the result of a read among the connections that need it in the same event.
+ *
+ * After a gap in an object's messages, all clients of a node need the object's state at once. `Live` reads it through
+ * this cache, so that the read method runs once and not for each client. A result is valid only until the next
+ * microtask or the next applied entry.
+ */
 
 export class SharedReads {
   private readonly outcomes = new Map<string, { readonly text: string } | { readonly error: unknown }>();

@@ -8,16 +8,18 @@
  *       this.ctx.storage.transaction(() => reserve("12B")),
  *     ]);
  *
- * The turn that runs this code is itself a transaction of the platform, so each of the user's transactions has to be nested in it. If
- * both began at once, one would be nested in the other, and undoing the outer one would also undo the seat that the inner one has
- * reserved. A lock has a similar problem: the platform's own `blockConcurrencyWhile` would keep Raft's messages out for as long as its
+ * The class's code between two waits is a "segment", and the library runs it in a transaction of the platform. So each of the user's
+ * transactions has to be nested in that one. If both began at once, one would be nested in the other, and undoing the outer one
+ * would also undo the seat that the inner one has reserved.
+ *
+ * A lock has a similar problem: the platform's own `blockConcurrencyWhile` would keep Raft's messages out for as long as its
  * callback waits.
  *
  * So a transaction or a lock, here called a section, only joins a queue when the class requests it. As in a plain object, it begins once
  * the running code has no microtasks left. The two transactions above therefore run one after the other. A section that is requested
  * while another is open belongs to that one, and waits in that section's own queue.
  *
- * A transaction must end within its turn, and is refused if it waits for anything but the storage. A lock can last for many turns,
+ * A transaction must end within its segment, and is refused if it waits for anything but the storage. A lock can last for many segments,
  * because it only keeps the class's other calls out, while Raft's messages pass.
  */
 
@@ -25,9 +27,9 @@ import { type Steps, undone } from "../base/steps.ts";
 import { asyncStorage, presentRun } from "../sandbox/late-code.ts";
 import { oneMicrotaskLater } from "./platform-pace.ts";
 
-/** See `Run`. */
+/** What the sections need from the `Run` of the present segment. */
 export interface SectionHost {
-  /** Changes with each write. */
+  /** Returns a text that changes with each write of the class. */
   mark(): string;
   /** Returns the function to call when the transaction has ended. */
   begin(): () => void;
@@ -61,7 +63,7 @@ export class Lock extends Section {
 export type OpenTransaction = Pick<Transaction, "ending" | "refusal" | "end">;
 
 class Transaction extends Section {
-  /** Set if it has outlasted its turn. Its code can then neither use the storage nor call anything. */
+  /** Set if it has outlasted its segment. Its code can then neither use the storage nor call anything. */
   refusal: Error | null = null;
   /** What has come first, if the callback no longer needs the transaction. */
   ending: "returned" | "threw" | "rollback" | null = null;
@@ -78,7 +80,10 @@ class Transaction extends Section {
 
 const presentTransaction = asyncStorage<Transaction>();
 const presentLock = asyncStorage<Lock>();
-/** Each takes several events, in which Raft's messages wait. A plain object commits after each, so a turn can end between two of them. */
+/**
+ * The most sections that one segment runs. Each takes several events, in which Raft's messages wait. A plain object
+ * commits after each section, so the segment can end between two of them without the class noticing.
+ */
 const maxInSegment = 100;
 const outlasted =
   "storage.transaction() can only await the storage. Await anything else before or after it. " +
@@ -87,7 +92,7 @@ const usedAfterRollback =
   "The storage was used after a rollback, before storage.transaction() had settled. Await it first, or use transactionSync().";
 
 export class CriticalSections {
-  /** Whether the last turn had too many, so that the others follow after a pause. */
+  /** Whether the last segment had too many, so that the others follow after a pause. */
   awaitsSegment = false;
   /** The outermost is the first. */
   private readonly open: Section[] = [];
@@ -99,7 +104,7 @@ export class CriticalSections {
     this.life = life;
   }
 
-  /** Whether a callback runs in a transaction, and so can't wait for another turn. */
+  /** Whether a callback runs in a transaction, and so can't wait for another segment. */
   get isInTransaction(): boolean {
     return this.transactions.some(({ ending }) => ending === null);
   }
@@ -129,7 +134,7 @@ export class CriticalSections {
     return lock === undefined || this.open.includes(lock) ? lock : this.openLock(lock.outer);
   }
 
-  /** Nothing happens until the run of a turn takes `steps`. */
+  /** Nothing happens until the run of a segment takes `steps`. */
   async transact(work: (transaction: OpenTransaction) => unknown): Promise<unknown> {
     const transaction = new Transaction();
     this.queueOf(this.open.at(-1)).push(transaction);

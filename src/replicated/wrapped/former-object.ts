@@ -1,7 +1,10 @@
 /**
  * Warns if a class was wrapped under its old name, over the data of its plain objects.
  *
- * Nodes have other ids than the plain object of the same name. So a new replicated object visits that id once.
+ * Suppose that a user replaces `class Cart` with `class Cart extends replicate(PlainCart)`, without a move. The nodes
+ * of the replicated object "ada" have other ids than the ordinary ("plain") object "ada" had, so it starts empty, and
+ * the old data seems to be lost. So a new replicated object "visits" that old id once. The object there checks its
+ * storage, and logs a warning with the remedy if it has data.
  */
 
 import { logAccess } from "../../cluster/base/log.ts";

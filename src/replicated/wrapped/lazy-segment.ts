@@ -1,34 +1,35 @@
 /**
  * Gives the storage to code that has resumed unseen, as after a native stream.
  *
- * Take this code of a user's class:
+ * The code of a class from `replicate()` between two waits is a "segment". It normally runs in one transaction, whose changes the
+ * journal keeps for the log. This file handles a "lazy" segment, whose start the library has missed. Take this code of a user's class:
  *
  *     const { value: names } = await reader.read();
  *     for (const name of names) this.ctx.storage.kv.put(name, true);
  *
- * After a `fetch` or a timer, the library opens a turn's transaction before the code resumes. But the runtime resolves `read()` by
+ * After a `fetch` or a timer, the library opens a segment's transaction before the code resumes. But the runtime resolves `read()` by
  * itself, so the loop starts outside of any transaction. Its writes would go straight into the leader's tables, and no follower would
- * get them. It is too late to open a turn, because no transaction can begin synchronously and outlast its callback.
+ * get them. It is too late to open a segment, because no transaction can begin synchronously and outlast its callback.
  *
  * So each use of the storage gets a transaction of its own. That transaction repeats the earlier changes from the journal, so that the
  * code sees its own writes. It then does the work, records the new changes in the journal, and is undone. The journal is replicated as usual.
  *
  * Repeating all changes for each use would make the loop take quadratic time. Three things avoid that. A use of keys repeats only the
- * changes of those keys (`visibleChanges`). In a long turn, writes without a result are queued and share a transaction. And in a long
- * turn, a promise of the storage resolves in a whole turn, where the rest of the code runs at the usual speed.
+ * changes of those keys (`visibleChanges`). In a long segment, writes without a result are queued and share a transaction. And in a long
+ * segment, a promise of the storage resolves in a whole segment, where the rest of the code runs at the usual speed.
  */
 
 import { thrownText } from "../base/thrown-text.ts";
 import type { ConnectionState } from "../tables/class-sql.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 
-/** A turn is long after so many uses. */
+/** A segment counts as long after this many uses of the storage. */
 const manyUses = 32;
-/** The arguments of queued writes are in memory. */
+/** The most writes that are queued, because their arguments stay in memory. */
 const maxQueued = 10_000;
 /**
- * How many changes a turn may repeat. A loop of SQL that both reads and writes gets to `own` after about 450 rounds, whatever the load.
- * `all` includes the changes of other turns, and takes longer than an election.
+ * How many changes a segment may repeat. A loop of SQL that both reads and writes gets to `own` after about 450 rounds, whatever the load.
+ * `all` includes the changes of other segments, and takes longer than an election.
  */
 const maxRepeated = { own: 200_000, all: 1_000_000 };
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
@@ -52,9 +53,12 @@ interface LazyLife {
 }
 
 interface OpenSegment {
-  /** How many changes stay if the turn fails, and the last held call that does. */
+  /**
+   * The position to which the journal and the output gate go back if the segment fails: the number of changes, and the
+   * last gated call that stays.
+   */
   kept: { readonly changes: number; readonly gated: DeferredCall | undefined };
-  /** The journal when the turn began. */
+  /** The journal when the segment began. */
   readonly before: { readonly length: number; readonly repeated: number };
   /** How many of its own changes it has repeated. */
   repeated: number;
@@ -78,12 +82,12 @@ export class LazySegment {
     return (this.open?.uses ?? 0) >= manyUses;
   }
 
-  /** Whether the turn is long, and no other event can come before its `rest`. */
+  /** Whether the segment is long, and no other event can come before its `rest`. */
   get mayPause(): boolean {
     return this.isLong && (this.open?.rest !== undefined || this.life.host.isFree());
   }
 
-  /** A queued write can't throw at its caller. So a turn that has met an error, and may expect more, queues none. */
+  /** A queued write can't throw at its caller. So a segment that has met an error, and may expect more, queues none. */
   get mayQueue(): boolean {
     return this.isLong && this.open?.hasThrown === false && this.open.queue.length < maxQueued;
   }
@@ -106,14 +110,14 @@ export class LazySegment {
     return outcome.value as Result;
   }
 
-  /** Runs the write before the next use, or at the end of the turn. If it throws, the turn fails. Check `mayQueue` first. */
+  /** Runs the write before the next use, or at the end of the segment. If it throws, the segment fails. Check `mayQueue` first. */
   queue(kind: "put" | "sql", write: () => void): void {
     if (this.open === null) return;
     this.open.queue.push(write);
     this.open.hasQueuedSql ||= kind === "sql";
   }
 
-  /** Resolves at the start of a whole turn that continues this one. */
+  /** Resolves at the start of a whole segment that continues this one. */
   rest(): Promise<void> {
     this.open ??= this.begin();
     this.open.rest ??= this.life.nextSegment("rest");
@@ -133,7 +137,7 @@ export class LazySegment {
     this.life.connection &&= { ...this.life.connection, pragmas: null };
   }
 
-  /** Takes back the open turn, because no part of it may survive without the rest. */
+  /** Takes back the open segment, because no part of it may survive without the rest. */
   undo(): void {
     if (this.open === null) return;
     const [{ journal, gated }, { kept }] = [this.life, this.open];

@@ -1,4 +1,11 @@
-/** Connects a running `fetch` of a wrapped class with the request by which its caller collects the response. */
+/**
+ * Connects a running `fetch` of a wrapped class with the request by which its caller collects the response.
+ *
+ * A wrapped class is one from `replicate()`. Its `fetch` gets a request that was rebuilt from a command, so nothing
+ * would abort `request.signal` when the client leaves. But if the response is late or streamed, the caller has a
+ * second, real request open at this node to collect it (`OpenCalls`). So `WaitingCode` creates an `OpenFetch` for each
+ * call, which aborts the class's signal when that request ends early.
+ */
 
 import { type BodySource, compressibleStream, sourceOf, untilEnd } from "../codec/body.ts";
 import { encodingHeader } from "../codec/claim.ts";
@@ -19,12 +26,12 @@ export class OpenFetch {
     this.run = run;
   }
 
-  /** That of the class's request. */
+  /** The signal of the request that the class gets. */
   get signal(): AbortSignal {
     return this.client.signal;
   }
 
-  /** For a response that the class has not returned in its first turn. */
+  /** For a response that the class has not returned in its first segment. */
   get head(): Handover {
     return { left: () => this.left("head") };
   }
@@ -47,7 +54,7 @@ export class OpenFetch {
     ];
   }
 
-  /** The listeners of the signal are code of the class, so they run in a turn and in the context of their call. */
+  /** The listeners of the signal are code of the class, so they run in a segment and in the context of their call. */
   private left(part: "head" | "body"): void {
     if (this.awaited !== part) return;
     const abort = (): void => this.client.abort(new DOMException("The client has disconnected", "AbortError"));

@@ -1,4 +1,11 @@
-/** Remembers an instance's calls that have stored nothing, so that a repetition does not change its fields again. */
+/**
+ * Remembers an instance's calls that have stored nothing, so that a repetition does not change its fields again.
+ *
+ * A caller that gets no response sends its call again. A call that has written has its result in the log. But a call of
+ * a class from `replicate()` that stores nothing gets no entry, and can still change fields, as `this.count += 1` does.
+ * So the leader keeps those results in memory, and `CommandRunner` looks here before it runs a call. All objects of the
+ * isolate share two pools, one for short results and one for long ones.
+ */
 
 import { encodeResult } from "../codec/call-codec.ts";
 import { interrupted } from "../codec/claim.ts";

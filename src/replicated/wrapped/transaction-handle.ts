@@ -1,4 +1,10 @@
-/** Gives the callback of `storage.transaction()` a handle that ends with its transaction. */
+/**
+ * Gives the callback of `storage.transaction()` a handle that ends with its transaction.
+ *
+ * Code of a class from `replicate()` can keep the `txn` argument, and use it after a commit or a rollback. The
+ * library's storage would take that as an ordinary write, whereas workerd refuses it. So `waiting-storage.ts` passes
+ * this handle, which fails with workerd's own messages, and resolves its promises after the same number of microtasks.
+ */
 
 import type { GuardedStorage } from "../instance/guarded-context.ts";
 import type { OpenTransaction } from "./critical-sections.ts";

@@ -1,4 +1,12 @@
-/** Lets a wrapped class that may wait use its storage at any time. */
+/**
+ * Lets a wrapped class that may wait use its storage at any time.
+ *
+ * A wrapped class is one from `replicate()`. Its storage works only within a "segment", a transaction that records the
+ * writes of the code between two waits. The library usually opens that before the code resumes. But code can also
+ * resume "unseen", as after `await reader.read()`. So this file wraps each method of the storage, and gives such a use
+ * a transaction of its own (`LazySegment`). That is slow in a long loop, so writes without a result are then queued,
+ * and lists are read ahead.
+ */
 
 import type { SqlValue } from "../../state-machine.ts";
 import type { Access } from "../instance/access.ts";
@@ -15,10 +23,10 @@ import { transactionHandle } from "./transaction-handle.ts";
 type Method = (...args: unknown[]) => unknown;
 type Cursor = ReturnType<SqlStorage["exec"]>;
 
-/** So many entries of a list share the transaction of a lazy turn. */
+/** So many entries of a list share the transaction of a lazy segment. */
 const listedAtOnce = 64;
 
-/** @param storage works only within a turn */
+/** @param storage works only within a segment */
 export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
   const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inSegment(work, keys);
   /** Returns the life of code that has resumed unseen. */
@@ -65,7 +73,8 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
     unseen()?.lazy.keepSoFar();
     return atPlatformPace(result);
   };
-  // It also lets a class hold back a way out that the library does not know.
+  // `sync` waits for the commit. So a class can await it before it uses a way to the outside that the library does not
+  // gate.
   const sync = async (): Promise<void> => {
     const { life } = access();
     if (life?.sections.isInTransaction === false) await arrive(life, life.committed());
@@ -87,7 +96,7 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   } as GuardedStorage;
 }
 
-/** A transaction needs a whole turn. */
+/** A transaction needs a whole segment. */
 async function transact({ sql }: GuardedStorage, access: Access, work: Method): Promise<unknown> {
   const { life } = access;
   if (life === undefined) return access.present();

@@ -1,4 +1,10 @@
-/** Finds the methods and handlers of a wrapped class as the platform finds those of a plain object. */
+/**
+ * Finds the methods and handlers of a wrapped class as the platform finds those of a plain object.
+ *
+ * A wrapped class was written for an ordinary ("plain") Durable Object, and passed to `replicate()`. It has no
+ * `onCreate` or `onMigrate`, and callers can reach all its methods except the handlers. Both engines for such classes
+ * extend this base, with `WaitingCode` and `PlainCode`.
+ */
 
 import { ClassCode } from "../instance/class-code.ts";
 import { hasMethod } from "../instance/class-members.ts";

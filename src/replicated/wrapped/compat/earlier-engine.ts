@@ -1,6 +1,10 @@
 /**
- * The engine of a wrapped class below format 0.5, or without Node.js compatibility: a call is one command, and any node can relay
- * a socket.
+ * The engine of a wrapped class below format 0.5, or without Node.js compatibility: a call is one command, and any node
+ * can relay a socket.
+ *
+ * A wrapped class is one from `replicate()`, and an engine is what `ClassHost` uses to run its events. The usual engine
+ * (`waiting-engine.ts`) lets a call wait for the outside. That needs the async context, and `RAFT_FORMAT = "0.5"`. This
+ * one serves deployments that lack either. It refuses such a wait, with an error that says how to allow it.
  */
 
 import { groupTarget } from "../../../cluster/access/target.ts";

@@ -1,4 +1,11 @@
-/** Runs the constructor and the events of a wrapped class that may not wait: each ends within its command. */
+/**
+ * Runs the constructor and the events of a wrapped class that may not wait: each ends within its command.
+ *
+ * A wrapped class was written for an ordinary ("plain") Durable Object, and passed to `replicate()`.
+ * `earlier-engine.ts` uses this class below `RAFT_FORMAT = "0.5"`, or without Node.js compatibility. It turns `fetch`,
+ * the alarm, the events of sockets and the methods into code for the state machine. As in a plain object, an error of
+ * that code keeps the writes before it, so it is returned as a `Thrown`.
+ */
 
 import type { Hibernation } from "../../compat/relay/hibernation.ts";
 import { socketMethod } from "../../compat/relay/socket-rows.ts";

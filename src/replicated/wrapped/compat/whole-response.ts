@@ -1,4 +1,11 @@
-/** Reads the whole body of a response within its command, because the earlier engine can't stream. */
+/**
+ * Reads the whole body of a response within its command, because the earlier engine can't stream.
+ *
+ * Below `RAFT_FORMAT = "0.5"`, the `fetch` of a class from `replicate()` must end within its command, and its body
+ * becomes a part of the result. Nothing shows whether a body is complete, or is a stream that never ends, and the
+ * leader can't send heartbeats while it reads. So it reads under a timer, and fails the call if the chunks stop or go
+ * on for too long.
+ */
 
 import { Unfinished, waitingAdvice } from "../../base/replicated-class.ts";
 import { type PackedResponse, readBody, splitResponse } from "../../codec/http.ts";
@@ -9,7 +16,10 @@ import type { Ticket } from "../../compat/relay/ticket.ts";
  * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
  */
 const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
-/** A leader that waits so long for one body after another misses its probes. So for a while after the first, it gives up sooner. */
+/**
+ * A leader that waits for `bodyChecks.most` at one endless body after another misses its probes. So for `forMs` after
+ * the first, it gives up after fewer checks.
+ */
 const afterEndless = { forMs: 10_000, most: 4 };
 
 /** When an object has last waited in vain for `bodyChecks.most`. */
