@@ -1,4 +1,11 @@
-/** The contract between the host of a class and the engine that runs its code. */
+/**
+ * The contract between the host of a class and the engine that runs its code.
+ *
+ * `ClassHost` joins any class with its Raft node. The "engine" adds what depends on the kind of class: it finds the
+ * code for each event, and adapts the storage and the sockets. One engine serves classes that extend `Replicated`. Two
+ * serve "wrapped" classes from `replicate()`, depending on whether their calls may wait for the outside
+ * (docs/internals/replicated.md).
+ */
 
 import type { Env } from "../env.ts";
 import type { ReplicatedClass } from "./base/replicated-class.ts";
@@ -55,7 +62,7 @@ export interface WrappedEngine extends Engine {
 
 /** The host needs the storage of the class for its context, and the engine needs that context. So an engine is built in two steps. */
 export interface EngineKind<Started extends Engine> {
-  /** Returns the storage that the class gets. @param storage works only while a command or a turn runs */
+  /** Returns the storage that the class gets. @param storage works only while a command or a segment runs */
   storage?(storage: GuardedStorage, access: () => Access): GuardedStorage;
   start(host: EngineHost): Started;
 }

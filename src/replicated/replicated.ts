@@ -1,4 +1,10 @@
-/** The base of classes whose objects are replicated. */
+/**
+ * The base of classes whose objects are replicated.
+ *
+ * Each Durable Object of such a class is one Raft node. This file has the interface for users, and `ClassHost` does the
+ * work. The constructor runs in two roles: once when the platform starts the node, where it creates the host, and again
+ * for each instance on which the host runs methods.
+ */
 
 import { DurableObject } from "cloudflare:workers";
 import { workerEnv } from "./base/runtime.ts";
@@ -12,7 +18,8 @@ import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
 import { holdWaysOut } from "./sandbox/ways-out.ts";
 import type { Connection } from "./sockets/presence.ts";
 
-// Later the Worker or a class can have added objects of its own.
+// The bindings are noted when this module loads, because later the Worker or a class can have added objects of its own
+// to `env`.
 knowWorkerEnv(workerEnv);
 holdWaysOut(workerEnv);
 

@@ -1,4 +1,10 @@
-/** Opens the values that hold other values, for the codec and the output gate, so that the gate sees all that the codec carries. */
+/**
+ * Walks through the values that contain other values: arrays, maps, sets, errors and plain objects.
+ *
+ * Two modules look into the arguments and results of calls. The codec encodes them. The output gate, which delays
+ * whatever a class sends until its writes are committed, searches them for streams and functions. If the gate missed a
+ * kind of container that the codec carries, a stream in it could leave too early. So both use `contentsOf`.
+ */
 
 export type Field = [name: string, item: unknown];
 
@@ -10,7 +16,10 @@ export interface Contents {
   readonly fields: () => Field[];
 }
 
-/** They describe the call that has thrown an error, and would be wrong for another call that throws it again. */
+/**
+ * Properties that are added to the error of a failed call. They describe that call, and would be wrong if the class
+ * throws the same error again to its own caller. So they are copied only if they are enumerable.
+ */
 const callMarks = new Set(["remote", "retryable", "overloaded", "durableObjectId", "durableObjectReset"]);
 
 /** Subclasses count as their kind. Functions and the instances of other classes have no contents. */
@@ -92,7 +101,11 @@ function refill(collection: Map<unknown, unknown> | Set<unknown>, items: readonl
   else for (let at = 0; at < items.length; at += 2) collection.set(items[at], items[at + 1]);
 }
 
-/** A number such as a timestamp is a name too. Most arrays are passed by counting, because their keys would each take a string. */
+/**
+ * Returns the properties of an array that are not its items. A number that is too large for an index, such as a
+ * timestamp, counts as such a name. Most arrays have none, which we find by counting, because listing the keys would
+ * create a string for each item.
+ */
 function namedItems(list: readonly unknown[]): Field[] {
   if (!list.includes(undefined) && Object.values(list).length === list.length) return [];
   return Object.entries(list).filter(([name]) => String(Number(name) >>> 0) !== name || Number(name) >= list.length);

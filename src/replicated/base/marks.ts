@@ -1,4 +1,11 @@
-/** Keeps named numbers that only few objects need. */
+/**
+ * Keeps named numbers that only few objects need.
+ *
+ * The library stores small facts about an object here, such as "its schedules are paused until this time" or "it is
+ * unchanged since its last backup". Such a fact is a "mark": a row with a name and an integer, in a table that is
+ * replicated like the object's own. So a new fact needs no new column on all nodes. Some marks have their data in the
+ * name, after a prefix, and are read with `marksAfter`.
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -11,13 +18,16 @@ export function readMark(sql: Sql, name: string): number | undefined {
 /** Returns the rest of each name that begins with `prefix`. */
 export function marksAfter(sql: Sql, prefix: string): readonly string[] {
   if (!exists(sql)) return [];
-  // No text has the byte 255.
+  // UTF-8 never has the byte 255, so it sorts after every name with this prefix.
   const select = "SELECT name FROM replicated_marks WHERE name >= ?1 AND name < ?1 || CAST(x'ff' AS TEXT)";
   const found = sql.exec<{ name: string }>(select, prefix);
   return found.toArray().map(({ name }) => name.slice(prefix.length));
 }
 
-/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
+/**
+ * Sets a mark. The first one creates the table through the log, because a node of 0.2.0 does not create it at its
+ * start.
+ */
 export function writeMark(sql: Sql, name: string, value: number): void {
   if (!exists(sql)) {
     sql.exec(
@@ -43,7 +53,10 @@ export function isHalfRestored(sql: Sql): boolean {
 
 export const residenceMark = "residence";
 
-/** Counts the steps by which a plain object has moved in and back: 0 without any, odd while it serves, and even while this one does. */
+/**
+ * Returns the "residence", which counts the steps by which an ordinary Durable Object has moved its data here and back.
+ * It is 0 without any move, odd while the ordinary object serves, and even while this one does.
+ */
 export function residenceIn(sql: Sql): number {
   return readMark(sql, residenceMark) ?? 0;
 }
@@ -53,6 +66,7 @@ export function isVacant(sql: Sql): boolean {
   return residenceIn(sql) % 2 === 1;
 }
 
+/** Returns the number of the latest move or restore, or 0 without any. It is negative while a restore is incomplete. */
 export function latestCopy(sql: Sql): number {
   return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
 }

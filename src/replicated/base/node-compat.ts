@@ -1,4 +1,9 @@
-/** Finds Node's async context, without which a wrapped class can't wait. */
+/**
+ * Finds Node's `AsyncLocalStorage`, if the Worker has Node.js compatibility.
+ *
+ * A class from `replicate()` may wait for the outside only if the library can tell afterwards which instance the
+ * resuming code belongs to. The async context shows that.
+ */
 
 import { nodeCompatSetting } from "../../support/class-requirements.ts";
 
@@ -18,9 +23,12 @@ interface NodeGlobals {
   };
 }
 
-/** An import would keep a Worker with `no_nodejs_compat` from starting. */
+/** Undefined without Node.js compatibility. An `import` would keep a Worker with `no_nodejs_compat` from starting. */
 export const asyncHooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
 
-/** Follows each advice to raise the format, which would not help without Node.js compatibility. Empty if the Worker has that. */
+/**
+ * Appended to each message that advises a higher `RAFT_FORMAT`, which would not help without Node.js compatibility.
+ * Empty if the Worker has that.
+ */
 export const nodeCompatAdvice =
   asyncHooks === undefined ? ` This Worker has no Node.js compatibility: it needs ${nodeCompatSetting}.` : "";

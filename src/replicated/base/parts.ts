@@ -1,4 +1,11 @@
-/** The contract of the parts of a replicated object, each of which keeps in tables of its own what methods ask for. */
+/**
+ * The contract of the parts of a replicated object.
+ *
+ * A "part" is one of the library's own features that a method can use: schedules, effects, the list of connected
+ * clients, or the notices for backups. Each keeps its state in tables beside those of the class, so that it commits
+ * together with the method's writes. `ClassMachine` asks each part when its next timer is due, and passes it the
+ * timer's commands and its own.
+ */
 
 import type { ByteReader } from "../../bytes/records.ts";
 

@@ -1,9 +1,18 @@
-/** Applies the platform's rules for the members of a reference, whichever way it leaves its class. */
+/**
+ * Applies the platform's rules for the members of a reference, whichever way it leaves its class.
+ *
+ * A "reference" is a function or an `RpcTarget` that RPC passes without copying it, so that its receiver can call back.
+ * The library runs those calls itself, because their writes must be replicated. It must then expose the same members as
+ * the platform would: the inherited methods of a target, for example, but not its own fields.
+ */
 
 import { contentsOf } from "./containers.ts";
 import { isOfPlatform, OpenTarget } from "./runtime.ts";
 
-/** Among the names of a function's fields, it stands for all names. A Worker of 0.8.0 takes it for one more field. */
+/**
+ * A receiver gets the names of a function's fields. This entry among them says that any name may exist. A Worker of
+ * 0.8.0 takes it for one more field.
+ */
 export const anyField = "#any";
 
 /** Whether a receiver reaches its inherited members instead of its own fields. One that is a function is a stub, or a member of one. */

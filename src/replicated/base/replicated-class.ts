@@ -1,4 +1,14 @@
-/** The contract between a replicated object and the machine that runs its methods. */
+/**
+ * The contract between a replicated object and the machine that runs its methods.
+ *
+ * `ClassMachine` is the Raft state machine, and knows nothing of Durable Objects. It sees a user's class as a
+ * `ReplicatedClass`, which `ClassHost` builds. In the other direction, it gives each run of the class's code a `Scope`,
+ * from which `ctx.storage` takes its tables.
+ *
+ * A "wrapped" class was written for an ordinary ("plain") Durable Object, and passed to `replicate()`. A "refusal" is
+ * an error that the library throws where a plain object would have gone on. "Parts" are the library's own features of
+ * an object, such as schedules.
+ */
 
 import { nodeCompatAdvice } from "./node-compat.ts";
 import type { Updates } from "../compat/setup-updates.ts";
@@ -27,14 +37,18 @@ export interface Scope {
   readonly instance: Instance;
   readonly sql: Sql;
   readonly changes: "rows" | "tables" | "nothing";
-  /** The command that runs the method. Missing: a method that only reads, or changes the tables, records nothing. */
+  /**
+   * The command that runs the method. Undefined for a read and for a migration, which can't schedule or send anything.
+   */
   readonly command: CommandContext | undefined;
   /** Missing for a method that only reads. */
   readonly clock: Clock | undefined;
   readonly parts: Parts;
-  /** Call it whenever the code reaches for the scope. */
+  /** Call it whenever the code uses the scope. The run counts those uses, to tell whether the code is still at work. */
   readonly used: () => void;
-  /** Call it for each promise that the storage gives to the code. */
+  /**
+   * Call it for each promise that the storage returns to the code, which may then continue after the method's return.
+   */
   readonly promised: () => void;
   /** Takes what the code passes to `ctx.waitUntil`. */
   readonly unawaited: { add(promise: Promise<unknown>): void };
@@ -42,15 +56,18 @@ export interface Scope {
   readonly attempt: ReplicatedClass["attempt"];
   /** Begins a transaction that awaits. Returns the function that undoes it. */
   readonly begin: () => () => void;
-  /** Receives the calls of bindings. Null: they leave at once. */
+  /** Collects the code's calls of bindings, which leave after the commit. Null if they may leave at once. */
   readonly deferred: DeferredCall[] | null;
   readonly run: MethodRun;
-  /** Call it before a write past `sql`. Throws for a read, and returns false where a constructor's writes are skipped. */
+  /**
+   * Call it before a write that does not go through `sql`, such as `put`. Throws an error in a read, and returns false
+   * where a constructor's writes are skipped.
+   */
   readonly mayWrite: () => boolean;
-  /** For a constructor. */
+  /** Given for a constructor. It notices whether that writes to what it has read. */
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
-  /** Only a wrapped class has them. */
+  /** Tracks where a plain object would have committed, for `abort` (`CommitPoints`). Only a wrapped class has it. */
   readonly commits?: { wrote(): void; reached(): void; beginTransaction(): () => void } | undefined;
   /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. `lastChanges` follow the writes that it keeps. */
   readonly abort: (error: Error, lastChanges?: readonly Change[]) => void;
@@ -67,7 +84,10 @@ export interface Code {
   readonly reachesOutside?: boolean;
 }
 
-/** Code returns it for an error that keeps the writes before it. */
+/**
+ * `Code.run` returns this in place of throwing, if the caller should get an error but the writes before it should stay,
+ * as they do in a plain object.
+ */
 export class Thrown {
   readonly error: unknown;
 
@@ -76,7 +96,7 @@ export class Thrown {
   }
 }
 
-/** Code returns it for a result that the platform completes in later events. */
+/** `Code.run` returns this if its result needs later events to be complete, as when the body of a response is read. */
 export class Unfinished {
   /** Called when the code has ended. Its error undoes the call. */
   readonly finish: () => unknown;
@@ -89,7 +109,7 @@ export class Unfinished {
   }
 }
 
-/** Ends the refusal of a wait in a wrapped class. */
+/** The last part of the message with which a wrapped class is refused a wait for the outside. */
 export const waitingAdvice = `To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.${nodeCompatAdvice}`;
 
 /** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */
@@ -110,13 +130,16 @@ export interface ClassConstructor {
 export interface BackupStatus {
   /** Null unless it is stored. */
   readonly name: string | null;
-  /** `moved`: the plain object has the data. `absent`: this group has never held the object. */
+  /** `moved`: the plain object has the data. `absent`: this group has never had the object. */
   readonly state: "present" | "moved" | "absent";
-  /** Since the start of its last backup. */
+  /** Whether the object has changed since the start of its last backup. */
   readonly isChanged: boolean;
   readonly isHalfRestored: boolean;
   readonly isWrapped: boolean;
-  /** These two make the key of its notice. The time is null until the bucket has that. */
+  /**
+   * `round` and `noticeMs` make the key of the notice by which the object asks for a backup (`ChangeNotices`). The time
+   * is null until the bucket has that notice.
+   */
   readonly round: number;
   readonly noticeMs: number | null;
   readonly bytes: number;
@@ -149,15 +172,15 @@ export interface ReplicatedClass extends Transactions {
   readonly deletes: readonly string[];
   /** The size of the database, with the writes of an open transaction. */
   storedBytes(): number;
-  /** Missing without a bucket. */
+  /** Registers the object for backups. Missing without a bucket. */
   readonly registrar?: Registrar | undefined;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
   /** Whether its migration may go past the next version, as a migrator does. */
   readonly migratesAtOnce?: boolean;
-  /** They outlast the machine, which a snapshot replaces. */
+  /** The instances of the class. They outlast the machine, which a snapshot replaces. */
   readonly instances: Instances;
-  /** Missing: an instance needs no code. */
+  /** The class's constructor. Missing if an instance needs no code. */
   readonly code?: ClassConstructor;
   /** Whether `RAFT_FORMAT` still allows a rollback to 0.3.0. */
   readonly hasFirstFormat?: boolean;
@@ -168,13 +191,14 @@ export interface ReplicatedClass extends Transactions {
   readonly earlierValues?: () => Iterable<[string, unknown]>;
   /** The definitions that its constructor runs. */
   readonly definitions?: readonly Statement[];
-  /** A mistake in the class that every call reports; null if none is known. */
+  /** Returns what is invalid about the class, which every call then reports. Null if nothing is known to be. */
   validationError(): Error | null;
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */
   enter(scope: Scope): () => void;
   /**
-   * Gives the storage alone to the code that a method has started, until that has ended or waits for the outside. Other objects can
-   * run meanwhile, so the globals must be the real ones. Missing: no code of the class goes on.
+   * Lets the code that a method has started keep the storage, until that code has ended or waits for the outside. Other
+   * objects can run meanwhile, so the globals must be the real ones. Missing: no code of the class continues after its
+   * return.
    */
   readonly linger?: (scope: Scope, until?: Promise<unknown>) => Promise<void>;
   /** Yields to the other objects in this isolate, if it has any. */
@@ -208,7 +232,7 @@ export interface ReplicatedClass extends Transactions {
   callQueue?(): CallQueue;
   /** Handles the connections of clients that end at this node. */
   readonly clients: Clients;
-  /** Takes their place for a wrapped class. */
+  /** Takes the place of `clients` for a wrapped class. */
   readonly hibernation?: HibernationHooks | undefined;
   /** See `StateMachine.needsLeader`. */
   readonly needsLeader?: (() => boolean) | undefined;
@@ -245,7 +269,7 @@ export class StorageFailure extends Error {
   override readonly name = "StorageFailure";
 }
 
-/** The text before it can have words of the class or its callers. */
+/** Matches SQLite's code at the end of an error. The text before it can have any words of the class or its callers. */
 const code = /: (SQLITE_[A-Z]+)(?: \(extended: \w+\))?$/;
 /** They depend on the statement and the tables alone. All others, such as a full disk or a lock, can be this node's own. */
 const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RANGE"].map((name) => `SQLITE_${name}`);
@@ -258,7 +282,7 @@ export function failureOf(error: unknown): string {
   return code.exec(thrownText(error))?.[1] ?? thrownText(error);
 }
 
-/** The errors that look like a full disk, and are the mistake of a class that has used the last rowid. */
+/** The errors that look like a full disk, but are caused by a class that has used the last rowid of a table. */
 export const lacksOfRowids = new WeakSet<object>();
 
 export function isStorageFailure(error: unknown): boolean {

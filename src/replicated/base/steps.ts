@@ -1,4 +1,12 @@
-/** Runs the same code with transactions that are synchronous, or that last while a method awaits promises. */
+/**
+ * Runs the same code with transactions that are synchronous, or that last while a method awaits promises.
+ *
+ * Most methods of a user's class are synchronous, and run in a cheap synchronous transaction. A method that awaits
+ * needs an asynchronous one, which keeps all other events from the object. The library's code around a method should
+ * not exist twice for that. So it is written as generators, `Steps`, which yield where they need a transaction or a
+ * wait. `Runner.now` takes the steps synchronously, and throws `MustAwait` at the first wait. The caller then starts
+ * again with `Runner.later`.
+ */
 
 /** Code that yields where it begins a transaction, and where it awaits. */
 export type Steps<Result> = Generator<Step, Result, unknown>;
@@ -15,7 +23,10 @@ interface Awaiting {
   readonly promise: PromiseLike<unknown>;
   /** Grows while the code behind the promise is at work. */
   readonly progress: () => number;
-  /** Called when that code has stood still for too long. Returns whether it can go on now. */
+  /**
+   * Called when `progress` has not grown for too long. Returns true if it has removed an obstacle, so that waiting goes
+   * on.
+   */
   readonly unblock: () => boolean;
 }
 
@@ -33,9 +44,16 @@ export class MustAwait extends Error {
 
 export class WaitsForOutside extends TypeError {}
 
-/** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
+/**
+ * A method may await only promises that settle through microtasks, and nothing shows whether a promise will. So it
+ * counts as waiting for the outside after this many microtasks without progress. An ORM with an async interface takes
+ * only some dozens from one statement to the next.
+ */
 export const maxIdleMicrotasks = 100_000;
-/** Code that nothing awaits keeps the globals of its call for so many. Each call that can have such code pays for them. */
+/**
+ * Work that a method has started without awaiting it counts as ended after this many microtasks without progress. Until
+ * then it sees the replaced clock and globals of its call. Each call that can have such work waits for all of them.
+ */
 export const quietMicrotasks = 1000;
 
 /** Undoes all that the steps write if they throw. */
@@ -176,7 +194,10 @@ export async function quiet(progress = (): number => 0, microtasks = quietMicrot
   }
 }
 
-/** Also after an error, or the rest of the code would write into the next call. */
+/**
+ * Takes a step that waits. It then lets the remaining code end, even after an error, or that would write into the next
+ * call.
+ */
 async function waitFor(step: Exclude<Step, { attempt: unknown }>): Promise<unknown> {
   if ("event" in step) return await step.event;
   try {

@@ -1,4 +1,11 @@
-/** Enters a named id in the index when a program asks for its text, so that `idFromString` finds the object later. */
+/**
+ * Enters a named id in the index when a program asks for its text, so that `idFromString` finds the object later.
+ *
+ * The text of an id from `idFromName` is a hash, but a replicated object can only be found by its name. Suppose that a
+ * program stores `id.toString()`, and passes it to `idFromString` next week. That works only if the pair is in an index
+ * (`id-index.ts`). To enter every id would cost a write for each object, so an id does it in the background when its
+ * `toString` is first called.
+ */
 
 import { waitUntil } from "../base/runtime.ts";
 import { mayWrite } from "../../settings/format.ts";
@@ -10,9 +17,12 @@ import { afterCall } from "../sandbox/deferred-calls.ts";
 
 /** The platform continues the work of `waitUntil` for 30 s. */
 const timeoutMs = 25_000;
-/** What an open call takes. */
+/** The memory that an open call takes. */
 const callBytes = 8 * 1024;
-/** From when an id is entered again. An attempt can end with its request, and then never settles. */
+/**
+ * For each id, the time from which `toString` enters it again, or infinity after a success. A flag would not do,
+ * because the platform can end an attempt with its request, and its promise then never settles.
+ */
 const nextAttemptsMs = new KnownData<string, number>(4096);
 
 export function indexedId(namespace: DurableObjectNamespace, env: object, name: string): DurableObjectId {

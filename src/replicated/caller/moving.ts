@@ -1,4 +1,12 @@
-/** Sends each call to the side that has the object, while a class moves (docs/internals/moves.md). */
+/**
+ * Sends each call to the side that has the object, while a class moves (docs/internals/moves.md).
+ *
+ * During a move, each name has two objects: an ordinary ("plain") Durable Object in the old binding, and a replicated
+ * one. A caller with `movingFrom()` does not know which one has the data. So it tries the replicated object first, with
+ * the flag `mustHaveMoved`. If that refuses, the caller asks the plain object to move, and tries once more. If anything
+ * fails, it calls the plain object, which serves or forwards every call. A `Route` is that procedure, and a "sweep" is
+ * an explicit `move()`.
+ */
 
 import { logAccess } from "../../cluster/base/log.ts";
 import type { Target } from "../../cluster/access/target.ts";
@@ -20,7 +28,7 @@ export interface MoveOptions {
 
 export interface MoveRequest extends MoveOptions {
   readonly name: string | undefined;
-  /** Of the class in which the caller looks for the object. */
+  /** The `namespaceId` of the replicated class in which the caller looks for the object. */
   readonly namespaceId: string;
   /** Whether the caller waits for the end of the move, and wants its error. */
   readonly isSweep?: true;
@@ -47,10 +55,13 @@ export type Route = <Result>(call: RoutedCall<Result>) => Promise<Result>;
 export const moveTargets = new Set<string>();
 
 export const swappedAdvice = "Write replicas(newBinding).movingFrom(oldBinding).";
-/** The old bindings whose mistake this isolate has logged. Every call would repeat it. */
+/** The old bindings whose validation error this isolate has logged. Every call would repeat it. */
 const reported = new WeakSet<object>();
 
-/** Is equal for all bindings of one class, in any Worker. Departures store it. */
+/**
+ * Returns a text that is equal for all bindings of one class, in any Worker. A plain object stores it when it moves, to
+ * find its replicated class again.
+ */
 export function namespaceId(namespace: DurableObjectNamespace): string {
   return namespace.idFromName("deployment").toString();
 }

@@ -1,4 +1,11 @@
-/** Closes the WebSocket of a client when the node that holds it hangs. */
+/**
+ * Closes the WebSocket of a client when the node that hosts it hangs.
+ *
+ * The sockets of a class from `replicate()` end at its leader. If that node hangs, the group elects another one, but
+ * the client's socket stays open and silent for good. So the calling Worker opens a second socket to the node, the
+ * "lifeline", on which the node echoes each probe. If an echo is missing, the Worker closes the client's socket with a
+ * code that asks it to connect again.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { collect } from "../calls/collect.ts";
@@ -7,11 +14,17 @@ import { type Closing, lifelineHeader, reconnect, relay, unlessClosed, vanished 
 
 /** The pause between two probes, by whether the client has sent anything. A node leaves memory during the longer one. */
 const pauseMs = { sending: 2000, listening: 90_000 };
-/** A node that is silent for so long has also lost its followers. */
+/** How long an echo may take. A node that is silent for so long has also lost its followers. */
 const patienceMs = 10_000;
-/** When the node ends a lifeline, its last messages and its own close code can still be under way. */
+/**
+ * How long the client's socket stays open after the node has closed the lifeline. The node's last messages and its own
+ * close code can still be under way.
+ */
 const lastWordsMs = 1000;
-/** No class has an automatic response to this, which the platform would also give for a node that hangs. */
+/**
+ * The text of a probe. It must not be one for which a class has set an automatic response, because the platform would
+ * send that even for a node that hangs.
+ */
 const probe = "durable-raft: probe";
 
 /** Returns the client's end of a socket that a wrapped class has accepted. */

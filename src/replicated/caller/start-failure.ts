@@ -1,4 +1,10 @@
-/** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
+/**
+ * Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable.
+ *
+ * If a constructor throws on every node, no node can start, and a call would search for a leader until its timeout. So
+ * when a call of a class that has never responded in this isolate takes a second, the stub sends a request to each node
+ * directly. If all of them fail twice with the same error, the call fails with that error at once.
+ */
 
 import { Waiters } from "../../cluster/routing/waiters.ts";
 import type { Target } from "../../cluster/access/target.ts";
@@ -14,16 +20,19 @@ interface Check {
   readonly untilMs: number;
 }
 
-/** The running ones, by class and group. */
+/** The checks that are running, by class and group. */
 const checks = new WeakMap<object, BoundedMap<string, Check>>();
 const maxChecks = 64;
 /** The classes of which an object has answered in this isolate. */
 const working = new WeakSet<object>();
-/** Nearly all calls end sooner. */
+/** How long a call may take before its nodes are probed. Nearly all calls end sooner. */
 const patienceMs = 1000;
-/** A probe of a node that hangs holds one of its caller's six calls for so long. */
+/** The timeout of a probe. If the node hangs, the probe occupies one of its caller's six connections for so long. */
 const probeMs = 3000;
-/** A node takes an id without a name for a call through the bare binding. This caller has given a name, so the runtime has lost it. */
+/**
+ * Matches the errors of a node whose id has no name, which blame a call through the bare binding. This caller has given
+ * a name, so the real cause is a runtime that has dropped it.
+ */
 const withoutName = /is replicated\. Use replicas\(binding\)|has a name, and no id/;
 const lostName = `The runtime is too old to give an object the name of its id. ${newerRuntimeAdvice}`;
 
@@ -33,7 +42,8 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
   if (working.has(namespace)) return await call(target);
   const { promise: broken, reject } = Promise.withResolvers<never>();
   let failure: Error | null = null;
-  // The search goes on after that error, and the next deploy can give it a leader.
+  // The call's search for a leader goes on after we have thrown that error, and the next deploy can give it one. This
+  // check keeps it from taking effect then.
   const checkAgain = (): Promise<void> => (failure === null ? Promise.resolve() : Promise.reject(failure));
   const hasAnswered = (): boolean =>
     working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined;

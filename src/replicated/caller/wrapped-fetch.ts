@@ -1,4 +1,12 @@
-/** Does for `fetch` of a wrapped class what the platform does at the caller: obeys the signal, follows redirects, builds the response. */
+/**
+ * Does for `fetch` of a wrapped class what the platform does at the caller: obeys the signal, follows redirects, builds
+ * the response.
+ *
+ * A "wrapped" class is an ordinary Durable Object class that was passed to `replicate()`. Its `fetch` can write, so a
+ * request must go through the log like a call of a method. The stub therefore "packs" the request into a value, and
+ * gets a packed response back. A long body or a WebSocket does not fit into that. The result then has a "claim", which
+ * names the node from which the rest is collected.
+ */
 
 import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";
@@ -23,7 +31,10 @@ const withoutBody = new Set([101, 204, 205, 304]);
 /** Runs `fetch` with encoded arguments. Its result is a packed response, or a claim for the rest of one. */
 type Send = (args: Uint8Array) => Promise<CallResult>;
 
-/** One call of `stub.fetch`. During a move it can be sent to several objects in turn, and goes on where it was refused. */
+/**
+ * One call of `stub.fetch`. While its object moves, it can be sent to one side and then to the other. It then continues
+ * with the request that was refused, which may follow a redirect.
+ */
 export class WrappedFetch {
   readonly request: Request;
   /** Aborts when the caller has given up. */

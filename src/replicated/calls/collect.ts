@@ -1,4 +1,11 @@
-/** Collects the rest of a call from the node that runs it. */
+/**
+ * Collects the rest of a call from the node that runs it.
+ *
+ * A call of a class from `replicate()` can wait for the outside, or return a long stream, while a command has to end at
+ * once. The command's result is then a "claim": the id of the call, and the node on which it goes on. The caller
+ * fetches the real result or the body from that node. That can take any time, so it also keeps asking whether the node
+ * still has the call. If not, the call is `interrupted`.
+ */
 
 import { concatenate } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -18,7 +25,10 @@ import {
 } from "../codec/claim.ts";
 import { patienceOf, stoppedResponding, write } from "./object-calls.ts";
 
-/** After one check that does not find a call, its last bytes can still be on their way. */
+/**
+ * A call counts as lost after this many checks in a row have not found it. One is not enough, because the node forgets
+ * a call that has ended while its last bytes can still be on their way.
+ */
 const maxMisses = 3;
 
 /** Throws if the node does not have the claim, fails or hangs. */
@@ -29,7 +39,7 @@ export async function collect(target: Target, claim: Claim, headers = {}, init: 
   throw interrupted();
 }
 
-/** Takes the result of a first turn, and returns that of the whole call. If the node is lost, the log shows whether the call has ended. */
+/** Takes the result of a first segment, and returns that of the whole call. If the node is lost, the log shows whether the call has ended. */
 export async function finalResult(target: Target, first: CallResult, signal?: AbortSignal): Promise<CallResult> {
   const claim = claimIn(first);
   if (claim === undefined || claim.head !== undefined) return first;

@@ -1,4 +1,10 @@
-/** Finds what the nodes of a replicated class need in the environment. */
+/**
+ * Finds what the nodes of a replicated class need in the environment.
+ *
+ * The code for Raft groups finds its nodes through the binding `RAFT_NODE`. The nodes of a replicated class are objects
+ * of that class, whose binding the user has named. So callers and nodes use a copy of the environment in which
+ * `RAFT_NODE` is that binding. This file builds it, and reads the variables that only classes use.
+ */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, isNamespace } from "../../env.ts";
@@ -14,12 +20,18 @@ export function classTarget(...args: Parameters<typeof groupTarget>): Target {
   return { ...groupTarget(...args), machine: "class" };
 }
 
-/** What a command that runs here and now meets. */
+/**
+ * Returns the inputs of a command that differ from node to node: the time, a random seed, and the hosts that effects
+ * may call.
+ */
 export function circumstances(env: object): Circumstances {
   return { timeMs: Date.now(), seed: crypto.getRandomValues(new Uint8Array(seedBytes)), hosts: effectHosts(env) };
 }
 
-/** Whether a refusal that no caller would see fails a call. By default it does under the profiles for one machine. */
+/**
+ * Whether a call fails when the library has refused something in an alarm or in background work, which no caller would
+ * otherwise see. By default it does under the profiles for one machine.
+ */
 export function isStrict(env: Env): boolean {
   if ("RAFT_STRICT" in env) return String(env.RAFT_STRICT) === "true";
   return env.RAFT_PROFILE === "laptop" || env.RAFT_PROFILE === "test";

@@ -1,9 +1,15 @@
 /**
  * Keeps calls to a region that hangs from filling the six calls of a request that reaches many objects.
  *
- * A probe costs a round trip. If only the probed object hangs, the others wait for the next probe, which can cost them an
- * election. Calls with an `await` between them, and those of `ClusterClient`, get no probe, so their request can fail if
- * six of its nodes hang.
+ * The platform lets a request wait for six calls at a time, and queues the rest. Suppose that a request calls fifty
+ * replicated objects, each with a node in a region that hangs. Six calls to that region would block all others,
+ * although every group still has a majority. So the calls that the stubs begin together form a `FanOut`. Before it
+ * calls the nodes of a region, it sends one "probe" there, and the other calls to that region wait outside of the
+ * platform's queue until a probe is answered.
+ *
+ * A probe costs a round trip. If only the probed object hangs, the others wait for the next probe, which can cost them
+ * an election. Calls with an `await` between them, and those of `ClusterClient`, get no probe, so their request can
+ * fail if six of its nodes hang.
  */
 
 import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/retry-policy.ts";
@@ -12,7 +18,10 @@ import { internalOrigin } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { pause, withTimeout } from "../../support/time.ts";
 
-/** Calls of objects with so many nodes in total, such as six of three, save the round trip of a probe. */
+/**
+ * If the called objects have at most this many nodes in total, such as six objects of three nodes, no probe is sent.
+ * That saves its round trip.
+ */
 const maxDirectNodes = 18;
 const firstPollMs = 5;
 const maxPollMs = 50;
@@ -27,7 +36,8 @@ let present: FanOut | null = null;
 
 /** The platform does not tell which request is running. But calls that begin without an `await` between them belong to one. */
 export function joinFanOut(namespace: object, group: Group): FanOut {
-  // Each call asks for that, because an object that ends can lose its microtasks.
+  // The fan-out ends with the next microtask. Each call queues that again, because the microtasks of an object that is
+  // reset can be lost.
   void Promise.resolve().then(() => (present = null));
   present ??= new FanOut();
   present.add(namespace, group);
@@ -45,7 +55,10 @@ export async function probe(stub: Pick<DurableObjectStub, "fetch">, timeoutMs: n
   await response.body?.cancel();
 }
 
-/** What it learns ends with its calls, so objects that hang hold up no other request. */
+/**
+ * The calls that one request has begun together. Its knowledge of regions ends with them, so objects that hang delay no
+ * other request.
+ */
 export class FanOut {
   private objects = 0;
   private readonly groups = new Map<object, Set<Group>>();
@@ -80,11 +93,14 @@ export class FanOut {
   }
 }
 
-/** The way to the nodes with one id and region. While they hang, it holds one call. */
+/**
+ * The way to the nodes that have the same node id and region. While they hang, only its one probe occupies a
+ * connection.
+ */
 class Route {
   private isOpen = false;
   private isProbing = false;
-  /** It doubles, in case the region is only slow. */
+  /** The timeout of the next probe. It doubles each time, in case the region is only slow. */
   private probeMs = firstDiscoveryMs;
   private readonly stubs = new Map<string, () => DurableObjectStub>();
 

@@ -1,8 +1,11 @@
 /**
  * Finds the name of an object by the text of its id.
  *
- * The text of a named id is a hash, and groups go by names. So a wrapped class has up to 16 further groups that list names by their
- * ids. They exist only once a program has asked for such a text, or an object has moved in with one.
+ * Programs store `id.toString()`, and later pass it to `idFromString`. That text is a hash of the name, but the group
+ * of a replicated object can only be found by the name itself. So a class from `replicate()` has an index: up to 16
+ * further Raft groups that list names by their ids, chosen by the last digit. They exist only once a program has asked
+ * for such a text, or an ordinary Durable Object has moved in with one. Callers use `nameById` and `leaveName`, and the
+ * nodes run `findEntry` and `storeEntry`.
  */
 
 import { countdown, type Target } from "../../cluster/access/target.ts";
@@ -28,9 +31,12 @@ interface Entry {
 /** No name has such a hash, so these groups never get a name, and run no code of the class. */
 const groupPrefix = `sha256.${"0".repeat(55)}`;
 const maxKnownIds = 4096;
-/** The platform gives an id no longer name either. */
+/** Longer names are not cached. The platform's own ids have no longer name either. */
 const maxKnownLength = 1024;
-/** An entry is stored in the background, so its id can come back first. */
+/**
+ * How long the lookup of an unknown id is retried. An entry is stored in the background, so its id can be used before
+ * it has arrived.
+ */
 const arrivalMs = 5000;
 const knownNames = new WeakMap<object, KnownData<string, string>>();
 

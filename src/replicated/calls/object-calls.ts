@@ -1,4 +1,10 @@
-/** Sends commands and queries to the groups of replicated objects. */
+/**
+ * Sends commands and queries to the groups of replicated objects.
+ *
+ * The stubs, effects, moves and backups all reach an object through these functions. They encode a call of a method,
+ * pass it to a `ClusterClient`, which finds the leader and retries, and decode the result. A `Target` names the
+ * object's group, and has the binding and the timeout.
+ */
 
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -51,7 +57,11 @@ export async function write(target: Target, call: Sent<WriteCall>): Promise<Call
   return decodeResult((await clientOf(target).propose(target, command, true, nameOfCall(call.id))).body);
 }
 
-/** A wrapped object whose group has a hash for a name runs nothing until it has its own. Then `work` runs again. */
+/**
+ * Runs `work`. If an object's name is not valid for a group, the group has its hash, and so does not know the name. A
+ * class from `replicate()` can read the name from `ctx.id`, so it refuses all calls until then. In that case this
+ * function sends the name, and runs `work` again.
+ */
 export async function withName<Result>(target: Target, name: string, work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();

@@ -1,4 +1,9 @@
-/** Finds the group of a replicated object, whose name can be any text. */
+/**
+ * Finds the group of a replicated object, whose name can be any text.
+ *
+ * The name of a group must be an identifier. An object with such a name uses it for its group, and any other name is
+ * hashed.
+ */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { isIdentifier } from "../../env.ts";

@@ -1,4 +1,11 @@
-/** Reads and rebuilds the body of a request or a response, with the chunks and the length that the platform gives it. */
+/**
+ * Reads and rebuilds the body of a request or a response, with the chunks and the length that the platform gives it.
+ *
+ * A body that passes through a replicated call is read on one side and rebuilt on the other. Code can notice if it is
+ * rebuilt carelessly: a stream of unknown length loses `Content-Length`, and R2 refuses it. So the library passes a
+ * body around as a `BodySource`, which keeps the length, and these functions turn that into the kind of stream that
+ * each receiver expects.
+ */
 
 import { knownLength } from "../../support/observed.ts";
 
@@ -70,7 +77,10 @@ export function compressibleStream(source: BodySource, aheadBytes = 0): Readable
   return new ReadableStream({ start, pull, cancel: source.cancel }, { highWaterMark: aheadBytes / usualChunkBytes });
 }
 
-/** The platform reads its own bodies in later events, which would end the first turn of a call. This one needs only microtasks. */
+/**
+ * Returns a stream of these bytes that can be read with microtasks alone. A body of the platform is read in later
+ * events, so `await request.text()` would count as a wait, and end the part of the call that runs within its command.
+ */
 export function completeStream(bytes: Uint8Array, length: number | null): ReadableStream {
   const start = (controller: ReadableByteStreamController): void => {
     if (bytes.length > 0) controller.enqueue(bytes.slice());

@@ -1,4 +1,9 @@
-/** Writes the values of a class as JSON, which repeats a shared object and so can be far longer than the value. */
+/**
+ * Writes the values of a class as JSON, which repeats a shared object and so can be far longer than the value.
+ *
+ * A small array that refers to one large object a thousand times would fill the node's memory before its length could
+ * be checked. So this counts the length while it writes, for the messages and results that go to WebSocket clients.
+ */
 
 /** The most characters of a state or a result that a client receives. */
 export const maxJsonLength = 8_000_000;

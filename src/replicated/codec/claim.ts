@@ -1,4 +1,11 @@
-/** Tells a caller where to collect the rest of a call that goes on after its first turn. */
+/**
+ * Tells a caller where to collect the rest of a call that goes on after its command.
+ *
+ * A method of a class from `replicate()` can wait for the outside, but a command has to end at once. So the command
+ * covers only the first "segment", the code up to the first wait. In place of a result it returns a `Claim`, with the
+ * id of the call and the node that runs it. The caller then asks that node for the real result, with the headers below
+ * (`collect.ts`). If the instance ends before that, the call is `interrupted`.
+ */
 
 import type { CallResult } from "./call-codec.ts";
 import type { PackedResponse } from "./http.ts";
@@ -13,8 +20,8 @@ export const patienceHeader = "x-replicated-patience";
  */
 export const encodingHeader = "x-replicated-encoding";
 /**
- * A call that runs no code, and only takes the waiting turns into the log. With the id of a claim, it returns the encoded result that
- * the last turn has stored under that id, if there is one. No class can have a method of this name.
+ * A call that runs no code, and only takes the waiting segments into the log. With the id of a claim, it returns the encoded result that
+ * the last segment has stored under that id, if there is one. No class can have a method of this name.
  */
 export const segmentMethod = "#turn";
 

@@ -1,4 +1,11 @@
-/** Carries the requests and responses of a wrapped class as values, so that `fetch` is a call like any other. */
+/**
+ * Carries the requests and responses of a wrapped class as values, so that `fetch` is a call like any other.
+ *
+ * A wrapped class is an ordinary Durable Object class that was passed to `replicate()`. Its `fetch` can write, so it
+ * has to run as a command on the leader. The caller therefore "packs" the request, with its whole body, into a plain
+ * value, and the leader unpacks it. The response returns as a packed "head", which includes a short body. A long or
+ * unfinished body is the "rest", which the caller collects separately.
+ */
 
 import { concatenate } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -9,7 +16,9 @@ import { type BodySource, completeStream, sourceOf } from "./body.ts";
 /** The name by which `fetch` runs. No class can have a method of this name. */
 export const fetchMethod = "#fetch";
 
-/** With its headers it fits into one command, and into the row of one result. */
+/**
+ * The largest body that is packed. With its headers it fits into one command, and into the row that stores one result.
+ */
 const maxBodyBytes = 1_048_576;
 
 interface PackedMessage {
@@ -26,7 +35,7 @@ export interface PackedRequest extends PackedMessage {
 }
 
 export interface PackedResponse extends PackedMessage {
-  /** Stands for its WebSocket. */
+  /** Set if the response has a WebSocket that any node can relay. The caller opens the real socket with it. */
   readonly ticket?: Ticket;
   readonly status: number;
   readonly statusText: string;

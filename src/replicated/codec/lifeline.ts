@@ -1,4 +1,9 @@
-/** The signals between a calling Worker and the node that holds a WebSocket of a wrapped class. */
+/**
+ * The signals between a calling Worker and the node that hosts a WebSocket of a class from `replicate()`.
+ *
+ * The Worker relays the client's messages, so that it can close the socket if the node hangs (`SocketWatchdog`). Both
+ * sides use these close codes and helpers, so that the class and the client see the same events as without a relay.
+ */
 
 /** Asks a node for a lifeline: a second socket beside that of a client, on which the node echoes each probe. */
 export const lifelineHeader = "x-replicated-lifeline";

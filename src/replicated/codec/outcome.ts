@@ -1,4 +1,10 @@
-/** Encodes whatever the code of a class has returned or thrown. */
+/**
+ * Encodes whatever the code of a class has returned or thrown.
+ *
+ * The outcome of a call is stored in a row, so that a repetition of the call gets the same one. But a user's code can
+ * return or throw anything, including values that are too large or can't be copied. These functions then encode an
+ * error that says so, and do not throw.
+ */
 
 import { Thrown } from "../base/replicated-class.ts";
 import { thrownText } from "../base/thrown-text.ts";

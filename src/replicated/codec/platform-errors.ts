@@ -1,4 +1,11 @@
-/** Reduces the errors in the calls of a wrapped class to what the platform would carry under the flags of this Worker. */
+/**
+ * Reduces the errors in the calls of a wrapped class to what the platform would carry under the flags of this Worker.
+ *
+ * A wrapped class was written for an ordinary Durable Object, and its callers for the platform's RPC. Depending on the
+ * compatibility flags, that drops an error's own fields and its class. Our codec carries more, so callers would see
+ * other errors after `replicate()` than before. So the leader passes arguments, results and errors through these
+ * functions before it encodes them.
+ */
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
 import { copiesErrorFields } from "../../support/observed.ts";
@@ -8,7 +15,10 @@ import { aborts } from "./claim.ts";
 import { maxResultBytes } from "./outcome.ts";
 import { type Attachments, encodeUpTo, errors, maxDepth } from "./values.ts";
 
-/** The platform carries the first three beside the text of any error. The last is the library's. */
+/**
+ * The flags that an error keeps even if only its text is carried. The platform has the first three, and the last is
+ * ours.
+ */
 const marks = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
 
 /** For arguments and results. It opens only containers, so it reads no field of a target. */

@@ -1,4 +1,11 @@
-/** Gives all nodes the same rowids in the tables that a constructor has created past the log, as it could in 0.2.0. */
+/**
+ * Gives all nodes the same rowids in the tables that a constructor has created past the log, as it could in 0.2.0.
+ *
+ * The log finds a changed row by its rowid. But 0.2.0 did not keep rowids equal, so the same row can have another one
+ * on each node, and a change would hit the wrong row. So the first migration of a later release calls `shareRowids` on
+ * the leader. Its statements number the rows in the order of their primary key, which is the same everywhere, and then
+ * map those numbers to the leader's rowids.
+ */
 
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";

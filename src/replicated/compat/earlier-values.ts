@@ -1,4 +1,12 @@
-/** Brings the values that a constructor has put past the log, as it could in 0.2.0, to all nodes. */
+/**
+ * Brings the values that a constructor has put past the log, as it could in 0.2.0, to all nodes.
+ *
+ * In 0.2.0, `ctx.storage.put` in a constructor wrote to the node's own key-value storage, and was not replicated. Later
+ * releases keep such values in a replicated table, where the class would no longer find the old ones. So each node
+ * copies its old values into `earlierValuesTable` when it starts, and reads them from there. The first write or
+ * migration then takes the leader's copy into the replicated table, through the log. "Recorded" SQL is that whose
+ * writes enter the log.
+ */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";

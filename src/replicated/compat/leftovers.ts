@@ -1,4 +1,11 @@
-/** Takes over what a constructor has created past the log and past all checks, as it could in 0.2.0. */
+/**
+ * Takes over what a constructor has created past the log and past all checks, as it could in 0.2.0.
+ *
+ * In 0.2.0 a constructor ran its SQL directly on each node. The tables and triggers from that time, its "leftovers",
+ * can break the present way of replication: rowids differ between nodes, and a trigger would run a second time when a
+ * node applies the changed rows. So `ClassState` lets no call write to such an object until one migration has repaired
+ * both. "Recorded" SQL is that whose writes enter the log.
+ */
 
 import { isVirtual } from "../../sql/definitions.ts";
 import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
@@ -11,10 +18,13 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { readStatements } from "../tables/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
-/** Says that the rowids and definitions have come through a migration of this release, or a later one. */
+/** This mark is stored once a migration of this release, or a later one, has checked the rowids and definitions. */
 const mark = "rowids";
 
-/** Nothing notes the writes to a virtual table with rows of its own, so a migration must check each one. */
+/**
+ * Whether the object needs that migration. Any virtual table counts, because no trigger notes the writes to one with
+ * rows of its own, so a migration must check each.
+ */
 export function mayHaveLeftovers(sql: Sql, read: () => WatchedSchema): boolean {
   if (readMark(sql, mark) !== undefined) return false;
   const schema = read();

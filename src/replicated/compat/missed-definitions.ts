@@ -1,4 +1,10 @@
-/** Supplies the tables and columns that a constructor created on each node in 0.2.0, past the log, to a node that was away then. */
+/**
+ * Supplies the tables and columns that a constructor created on each node in 0.2.0, past the log, to a node that was
+ * away then.
+ *
+ * Such a node fails when it applies an entry that writes to them. `ClassMachine` then runs those `CREATE` and `ALTER`
+ * statements of the constructor that are safe to repeat, and applies the entry again.
+ */
 
 import { withQuietTrigger } from "../tables/fence.ts";
 import { type Change, changeOf } from "../tables/recorder.ts";

@@ -1,4 +1,10 @@
-/** Handles tables for nodes of 0.2.0, whose snapshots have no rowids, triggers or views. */
+/**
+ * Handles tables for nodes of 0.2.0, whose snapshots have no rowids, triggers or views.
+ *
+ * During an upgrade from 0.2.0, a group has nodes of both releases, and an old one can send or receive a snapshot.
+ * Whatever that snapshot leaves out would be lost on its receiver. So while such a node may remain, the leader creates
+ * tables without rowids where it can, and fails a migration whose tables an old node could not keep.
+ */
 
 import { machineTables } from "../../sql/definitions.ts";
 import { orderedBy } from "../../sql/key-ranges.ts";

@@ -1,9 +1,13 @@
 /**
  * Decides whether the setup writes on each instance, for a class that has neither `setupRuns` nor `onCreate`.
  *
- * 0.3.0 ran it once for each version, and refused one that sets fields. 0.4.0 repeated the writes of a setup that sets a public
- * field, or that changes what it has read. Neither recorded which of them had created an object, so the format of the deployment
- * decides between them, and a mark keeps that decision.
+ * The "setup" is what a constructor passes to `blockConcurrencyWhile`. It may insert first rows, which must happen
+ * once, or load fields, which must happen on each instance. If the class does not say which, `Construction` has to
+ * guess, and must guess as the release did that the class was written for.
+ *
+ * 0.3.0 ran the setup once for each version, and refused one that sets fields. 0.4.0 repeated the writes of a setup
+ * that sets a public field, or that changes what it has read. Neither recorded which of them had created an object, so
+ * the `RAFT_FORMAT` of the deployment decides between them, and a stored mark keeps that decision.
  */
 
 import type { Sql } from "../../state-machine.ts";

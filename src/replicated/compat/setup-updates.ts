@@ -1,4 +1,11 @@
-/** Recognizes a setup whose writes 0.4.0 repeated although it sets no public field. */
+/**
+ * Recognizes a setup whose writes 0.4.0 repeated although it sets no public field.
+ *
+ * The "setup" is what a constructor passes to `blockConcurrencyWhile`. If a class does not say how often its writes
+ * should run, the library guesses (`setup-once.ts`). Suppose that the setup reads a counter, raises it, and keeps it in
+ * a private field. That must be stored on each start, but nothing can see the field. So a setup that writes to a key or
+ * table that it has read counts as one that writes each time. The constructor's storage reports each use to `Updates`.
+ */
 
 import { writtenTable, withViews } from "../tables/reach.ts";
 import type { Statement } from "../tables/statement.ts";
@@ -7,7 +14,10 @@ import type { WatchedSchema } from "../tables/watched-schema.ts";
 /** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
 export class Updates {
   private hasUpdated = false;
-  /** A setup asks for a new row to insert others that refer to it. What the last write returns can only be kept in memory. */
+  /**
+   * Whether the last write had `RETURNING`. An earlier one may only fetch the id of a new row, to insert others that
+   * refer to it. But the result of the last one can only be meant for memory.
+   */
   private hasReturnedLast = false;
   private readonly names = new Set<string>();
   private readonly keys = new Set<string | null>();

@@ -1,11 +1,17 @@
-/** Decides which URLs effects may call. */
+/**
+ * Decides which URLs effects may call.
+ *
+ * An effect is a request that a method has asked for with `this.after()`, and its URL can come from the method's
+ * caller. So it must be a public https address whose host `RAFT_EFFECT_HOSTS` lists. That is checked when the method
+ * adds the effect, and again before each try.
+ */
 
 const loopback = new Set(["localhost", "127.0.0.1", "[::1]"]);
 /** Names that only private networks and clouds know (RFC 6761, RFC 6762 and RFC 8375, and ICANN's `.internal`). */
 const privateNames = /(?:^|\.)(?:internal|local|localhost|localdomain|lan|home|corp|intranet|private|arpa)$/;
 
 /**
- * Returns why this URL may not be called, in a sentence that says what to do, or null.
+ * Returns why this URL may not be called, in a message that says what to do, or null.
  *
  * @param allowed host names, with a port if it is not 443. `*.example.com` stands for all names below `example.com`
  */

@@ -1,11 +1,15 @@
 /**
  * Lets the effects of a closed object travel in its backup.
  *
- * Exports leave effects out, because an open object makes them itself. A closed one may never open again. So it copies each effect
- * into a due row of its schedules, which exports do carry. The object that opens with those rows turns them into effects again.
+ * An effect is a request or a message that a method has asked for with `this.after()`, and that waits in a table until
+ * it has happened. Exports leave effects out, because a running object makes them itself. But an object that
+ * `RAFT_MAINTENANCE` has closed may never open again, as when its backup moves to another deployment. So it copies each
+ * effect into a due row of its schedules, which exports do carry. The object that opens with those rows turns them into
+ * effects again.
  *
- * A later restore of that backup brings the rows once more. So each copy names its origin, and an object has a mark for each origin
- * whose effects it has had. A restore leaves marks as they are.
+ * A later restore of that backup brings the rows once more, and the effects must not happen twice. So each copy names
+ * its "origin", a random number for the object that has made it. An object stores a mark for each origin with the last
+ * effect that it has had, and a restore leaves marks as they are.
  */
 
 import type { Sql } from "../../state-machine.ts";
@@ -14,7 +18,10 @@ import type { Clock } from "../base/parts.ts";
 
 /** The id of a copy is this plus the number of its effect, and so above those of schedules. */
 const firstId = 2 ** 52;
-/** The other columns of the effect follow it as JSON. No class can have a method of such a name. */
+/**
+ * A copy has this prefix in place of the name of a method, followed by the other columns of the effect as JSON. No
+ * class can have a method of such a name.
+ */
 const prefix = "#effect ";
 /**
  * After a rollback, 0.6.0 makes the effects and takes their copies for schedules of a missing method. It keeps such a schedule until

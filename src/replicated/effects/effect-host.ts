@@ -1,4 +1,10 @@
-/** Connects the runner of effects with the group of its object. */
+/**
+ * Connects the runner of effects with the group of its object.
+ *
+ * An effect is a request or a message that a method has asked for with `this.after()`. `EffectRunner` decides which
+ * ones to make, and has no I/O of its own. This host makes them within the node's limit of connections, and proposes
+ * their results as a command.
+ */
 
 import { groupTarget } from "../../cluster/access/target.ts";
 import type { Env } from "../../env.ts";
@@ -11,7 +17,10 @@ import type { EffectHost } from "./effect-runner.ts";
 import { type Attempt, type DueEffect, encodeAttempts } from "./effects.ts";
 import { propose } from "../calls/object-calls.ts";
 
-/** A full or busy object refuses reports at once. */
+/**
+ * The first pause before a report of results is proposed again. A full or busy object refuses it at once, so a loop
+ * needs one.
+ */
 const firstPauseMs = 1000;
 const maxPauseMs = 30_000;
 

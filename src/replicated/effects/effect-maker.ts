@@ -1,4 +1,10 @@
-/** Tries an effect once: sends its request, its message or its call. */
+/**
+ * Tries an effect once: sends its request, its message or its call.
+ *
+ * An effect is work outside of the object that a method has asked for with `this.after()`. The leader calls `tryEffect`
+ * after the commit, and the outcome goes into the log. This file decides what that outcome is: `returned` and `threw`
+ * are final, `failed` is retried later, and `impossible` is given up at once.
+ */
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -21,11 +27,17 @@ type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
 const timeoutMs = 30_000;
 const maxAnswerBytes = 1_000_000;
-/** The rest of a longer response waits for memory. */
+/** So much of a response is read at once. For more, the try first reserves a share of the isolate's memory. */
 const freeAnswerBytes = 64 * 1024;
-/** Their pauses take as long together as the longest try. */
+/**
+ * The status 409 is retried only for this many tries. It may mean that an earlier try is still running at the server,
+ * but the pauses between these tries add up to the timeout of that one.
+ */
 const triesInConflict = 5;
-/** Other nodes may have begun this effect before it ended, and the clocks of callers differ. */
+/**
+ * A called replicated object keeps its result for this long after the effect's deadline, to recognize a repetition.
+ * Other nodes may have begun a try before the deadline, and the clocks of callers differ.
+ */
 const keptLongerMs = 3_600_000;
 
 /** Never throws. */

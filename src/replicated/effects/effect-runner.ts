@@ -1,4 +1,13 @@
-/** Makes the effects of an object while its node leads, those for one target after each other, and reports what came of them. */
+/**
+ * Makes the effects of an object while its node leads, those for one target after each other, and reports what came of
+ * them.
+ *
+ * An effect is a request or a message that a method has asked for with `this.after()`. It waits in a replicated table
+ * (`Effects`), and its "target" is the host, queue, service or object that it goes to. The machine calls `check`
+ * whenever it has applied commands. The runner makes the due effects, and "reports" their results as a command, which
+ * removes them from the table. If the leader is lost before that commits, the next one makes them again, with the same
+ * ids.
+ */
 
 import { utf8Bytes } from "../../bytes/records.ts";
 import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory.ts";
@@ -19,16 +28,23 @@ export interface EffectHost {
   report(attempts: readonly Attempt[], done: (isStored: boolean) => void): unknown;
 }
 
+/** One command reports at most this many results, and about this many bytes. */
 const maxReports = 20;
 const maxReportedBytes = 1_200_000;
 /** While so many results wait for the log, no further effects begin. */
 const maxUnreported = 100;
 const maxUnreportedBytes = 8_000_000;
-/** An effect that counts as more repeats its objects, which exist only once. */
+/**
+ * The most memory that one effect is counted as. If it measures more, it refers to the same objects several times, and
+ * those exist only once.
+ */
 const maxCountedBytes = 16_000_000;
 /** An effect is in memory as text of up to two bytes a character, and as the bytes of its request. */
 const effectCopies = 3;
-/** Twice the longest try. The platform can end an object without running its callbacks. */
+/**
+ * A share of the isolate's memory expires after twice the longest try, because the platform can end an object without
+ * running the callbacks that would release it.
+ */
 const maxReservedMs = 60_000;
 const retryMs = 1000;
 
@@ -36,13 +52,19 @@ export class EffectRunner {
   private readonly host: EffectHost;
   private queue: EffectQueue | null = null;
   private readonly busy = new Set<string>();
-  /** The last effect for a target whose result is on its way into the log. */
+  /**
+   * For each target, the number of the last effect that was made but is still in the table, because its result has not
+   * committed yet.
+   */
   private readonly made = new Map<string, number>();
   private unreported: Attempt[] = [];
   /** The results that are on their way into the log. */
   private reporting: readonly Attempt[] = [];
   private readonly results = isolate.memory().share("effectResults");
-  /** Counts how often results were lost. */
+  /**
+   * How often a report has failed. A try that began before such a loss is not reported, because the effects before it
+   * must be made again first.
+   */
   private losses = 0;
   private retry: ReturnType<typeof setTimeout> | null = null;
 
@@ -90,7 +112,10 @@ export class EffectRunner {
     });
   }
 
-  /** Returns null if the platform refuses the read. Outside of a turn that does not end the instance, so it checks again later. */
+  /**
+   * Returns null if the platform refuses the read. Outside of the node's turn, such an error does not restart the node,
+   * so nothing else would retry. So it checks again later.
+   */
   private read<Result>(work: () => Result): Result | null {
     try {
       return work();
@@ -140,7 +165,10 @@ export class EffectRunner {
     }
   }
 
-  /** These effects happen again, with the same ids. So must all that followed them, or their order would be another one. */
+  /**
+   * Discards results that could not be reported. Their effects happen again, with the same ids. So must all that
+   * followed them, or their targets would get them in another order.
+   */
   private lose(attempts: readonly Attempt[]): void {
     for (const { target, kind } of attempts) if (kind === "failed") this.busy.delete(target);
     this.unreported = [];

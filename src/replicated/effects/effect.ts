@@ -1,4 +1,10 @@
-/** The effects that a method can ask for outside of its object. */
+/**
+ * The effects that a method can ask for outside of its object.
+ *
+ * A replicated method can't call the outside itself, because its writes may still fail to commit. So it describes the
+ * request or message as an `Effect`, and passes that to `this.after()`. The effect is stored with the method's writes,
+ * and the leader makes it after the commit. This file has the public types, and validates an effect when it is added.
+ */
 
 import { hostRefusal } from "./allowed-hosts.ts";
 
@@ -97,7 +103,7 @@ function requireCall(effect: ServiceEffect | ObjectEffect): void {
   throw new TypeError("The field args of an effect must be an array.");
 }
 
-/** A request that can never be built would hold up those behind it. */
+/** A request that can never be built would delay all later effects for its host. */
 function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeaders = {}, body }: FetchEffect): void {
   try {
     void new Request(url, { method, headers: { ...headers, ...secretHeaders }, body: body ?? null });

@@ -1,4 +1,14 @@
-/** Keeps the effects that methods asked for until they have happened or were given up. */
+/**
+ * Keeps the effects that methods asked for until they have happened or were given up.
+ *
+ * An effect is a request or a message that a method passes to `this.after()`. It is stored in a replicated table
+ * together with the method's writes, so any leader can make it after the commit (`EffectRunner`). The leader reports
+ * each try through the log. `apply` then deletes the effect and runs the method that awaits its result, or plans the
+ * next try.
+ *
+ * Effects with the same "target", such as one host or one queue, happen in order. So the count of tries and the pause
+ * after a failure belong to the target.
+ */
 
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -48,11 +58,11 @@ const firstPauseMs = 1000;
 const maxPauseMs = 600_000;
 const defaultWithinMs = 3_600_000;
 const maxWithinMs = 7 * 86_400_000;
-/** More than this wait only for a target that does not answer. */
+/** The most effects that can wait for one target. So many pile up only if it does not respond. */
 const maxPerTarget = 10_000;
 /** So many targets are handled in one command of the timer. */
 const targetsPerCommand = 20;
-/** So many targets the leader sees at once. */
+/** The most targets that `targets` returns at once. */
 const targetsPerLook = 100;
 /** SQLite's rows have at most 2 MB. */
 const maxEffectBytes = 1_000_000;
@@ -67,7 +77,10 @@ export class Effects implements Part, EffectQueue {
   private readonly schedules: Schedules;
   private readonly changed: (queue: EffectQueue) => void;
   private readonly givenUp: (id: string, reason: string) => void;
-  /** The numbers of the effects that methods have asked for on this instance. */
+  /**
+   * The range of the numbers of the effects that methods have added on this node since it started. Any other effect
+   * comes from an earlier leader (`reportsInherited`).
+   */
   private readonly own = { first: Infinity, last: 0 };
 
   /**
@@ -103,7 +116,7 @@ export class Effects implements Part, EffectQueue {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
     const encoded = encodeUpTo(effect, "The effect contains", maxEffectBytes, tooLarge);
-    // Within a call this is the same on every node.
+    // Within a call, this follows from the call's seed.
     const id = crypto.randomUUID();
     const number = command.nextNumber();
     this.refuseLongQueue(target);
@@ -208,7 +221,10 @@ export class Effects implements Part, EffectQueue {
     this.changed(this);
   }
 
-  /** Called while the object is closed. A pause ends with a try, so no effect is given up only because it has waited. */
+  /**
+   * Pauses all targets while the object is closed for maintenance, and copies the effects for its backup. A pause ends
+   * with a try, so no effect is given up only because it has waited.
+   */
   hold(clock: Clock): void {
     if (this.nextTimerMs() === null) return;
     const pause = "UPDATE replicated_targets SET is_paused = 1, due_ms = min(due_ms, ?) WHERE is_paused = 0";

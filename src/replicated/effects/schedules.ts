@@ -1,4 +1,13 @@
-/** Runs methods of a replicated object at a later time, once each. */
+/**
+ * Runs methods of a replicated object at a later time, once each.
+ *
+ * `this.schedule()` and `setAlarm()` add a row to a replicated table, in the same transaction as the method's other
+ * writes. When the earliest row is due, the leader proposes the machine's timer. That command calls `timeHasCome`,
+ * which deletes the row and runs its method, so both commit together.
+ *
+ * Each row has two times: `due_ms` in the cluster's time, by which timers run, and `time_ms` on the clock that methods
+ * see. A "mark" is a named number in a replicated table (`marks.ts`).
+ */
 
 import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";
 import { hasTable } from "../../sql/definitions.ts";
@@ -9,29 +18,37 @@ import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
 import { type Change, changeOf } from "../tables/change.ts";
 import { firstEffectCopy } from "./effect-copies.ts";
 
-/** So many methods run in one command of the timer, so that other calls come in between. */
+/** The most methods that one command of the timer runs, so that other calls come in between. */
 const methodsPerCommand = 20;
 /** SQLite's rows have at most 2 MB. */
 const maxArgumentBytes = 1_500_000;
 
 /** The name by which the alarm runs. No class can have a method of this name. */
 export const alarmMethod = "#alarm";
-/** The ids of schedules are positive. */
+/**
+ * The ids of the two rows of the alarm: the alarm itself, and its next retry. The ids of other schedules are positive.
+ */
 const alarmId = 0;
 const retryId = -1;
 /** As on the platform (Durable Objects docs, "Alarms"). */
 export const alarmRetries = 6;
 const firstRetryMs = 2000;
-/** A handler that waits costs an entry so often. */
+/**
+ * While an alarm handler waits for the outside, its stored retry is postponed by this time whenever it becomes due.
+ * Each postponement costs an entry.
+ */
 const putOffMs = 10_000;
 /** A method whose code or tables are missing is retried for so long, which is far longer than a deploy. */
 const missingMethodMs = 3_600_000;
-/** Far longer than a move takes from one page to the next. */
+/**
+ * For how long each page of a move pauses the schedules. It is far longer than a move takes from one page to the next.
+ */
 const holdMs = 600_000;
 export const holdMark = "held";
 /**
- * The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. The mark
- * stays until all have run.
+ * This mark is set when a scheduled method has failed because the storage is full. Its value is the cluster time of the
+ * next try. Later schedules wait behind that method, unless the class lists them in `deletes`. The mark stays until all
+ * have run.
  */
 const spaceMark = "no space";
 const maxSpaceWaitMs = 60_000;
@@ -144,12 +161,12 @@ export class Schedules implements Part {
     this.putOffAlarm(retries, scheduledMs, clock, reopeningPauseMs(clock.timeMs - scheduledMs));
   }
 
-  /** Postpones all methods. The hold expires, because a move can be given up without notice. */
+  /** Pauses all methods during a move. The pause expires, because a move can be given up without notice. */
   hold({ clusterMs }: Clock): void {
     writeMark(this.sql, holdMark, clusterMs + holdMs);
   }
 
-  /** Ends a hold. */
+  /** Ends that pause. */
   release(): void {
     deleteMarks(this.sql, holdMark);
   }
@@ -303,7 +320,7 @@ export function nextAlarmMs(sql: Sql): number | null {
   return sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
 }
 
-/** The cluster time until which a move or a restore holds the schedules; 0 if none does. */
+/** The cluster time until which a move or a restore has paused the schedules; 0 if none has. */
 export function holdEndsMs(sql: Sql): number {
   return readMark(sql, holdMark) ?? 0;
 }

@@ -1,6 +1,12 @@
-/** Tells the methods of a class that callers can reach from those that its node needs. */
+/**
+ * Tells the methods of a class that callers can reach from those that its node needs.
+ *
+ * A class that extends `Replicated` is also the Durable Object of a Raft node. The platform delivers Raft's messages to
+ * its `fetch`, so the class must not replace that, or the other handlers in `taken`. And a caller can send any name of
+ * a method, but must reach neither the hooks nor what the class inherits from the library.
+ */
 
-/** What the node needs itself, and what takes its place in a class. */
+/** The handlers that the node needs itself, each with what a class should use in its place. */
 export const taken = {
   fetch: "onRequest()",
   webSocketMessage: "onMessage()",

@@ -1,4 +1,11 @@
-/** The `ctx.storage` of a replicated class: the platform's interface over the tables of the present call. */
+/**
+ * The `ctx.storage` of a replicated class: the platform's interface over the tables of the present call.
+ *
+ * The platform's own storage would write to one node only. This object has the same methods, but keeps values and the
+ * alarm in replicated tables. `ClassHost` builds it once, and a class can keep it. So each method first asks `present`
+ * for the `Scope` of the call that is running. It also reports what it does there: to `updates` in a constructor, and
+ * to `commits`, which tracks where an ordinary ("plain") Durable Object would have committed.
+ */
 
 import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "../base/replicated-class.ts";

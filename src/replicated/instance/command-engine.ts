@@ -1,4 +1,9 @@
-/** The engine of a class that extends `Replicated`: each call is one command. */
+/**
+ * The engine of a class that extends `Replicated`: each call is one command.
+ *
+ * An engine is what `ClassHost` uses to find the code for each event. This one changes neither the storage nor the
+ * sockets.
+ */
 
 import type { Engine, EngineKind } from "../engine.ts";
 import { ClassCode } from "./class-code.ts";

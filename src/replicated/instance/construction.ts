@@ -1,4 +1,17 @@
-/** Constructs an instance of the class within a call, so that its constructor meets the rows that its methods will. */
+/**
+ * Constructs an instance of the class within a call, so that its constructor meets the rows that its methods will.
+ *
+ * A node constructs a user's class many times: on each new leader, after each undone write, and on followers for reads.
+ * Its constructor, and the "setup" that this passes to `blockConcurrencyWhile`, can write. So `Methods` asks for one of
+ * three ways:
+ *
+ * - `forWrites` makes those writes a part of the present command.
+ * - `forReads` skips them, because only a command may change the rows.
+ * - `forMigration` also lets them change the tables.
+ *
+ * A setup that only inserts first rows must not do so on each instance. Unless the class says how often it runs,
+ * `construct` guesses that by the rules in `setup-once.ts`.
+ */
 
 import { lacksDefinition } from "../compat/missed-definitions.ts";
 import { repeatedSetup, setupRules, skippedSetup } from "../compat/setup-once.ts";
@@ -13,7 +26,7 @@ import { setsFields } from "./set-fields.ts";
 
 export const constructorName = "constructor";
 
-/** Runs code like a method. Returns the calls of bindings that it has left. */
+/** Runs code like a method. Returns the calls of bindings that it has made, which leave after the commit. */
 export type RunCode = (code: Code, instance: Instance, setup?: ConstructorSql) => Steps<DeferredCall[]>;
 
 export interface Constructed {
@@ -24,13 +37,19 @@ export interface Constructed {
 }
 
 const writing = { skipsWrites: false, isLenient: false };
-/** The second is for a setup of 0.3.0 that fails when it runs again. */
+/**
+ * The two modes that skip writes, in the order in which they are tried. The lenient one is for a setup that was written
+ * for 0.3.0, which ran it only once, and that fails when it runs again.
+ */
 const skipping = [false, true].map((isLenient) => ({ skipsWrites: true, isLenient }));
 
 const lostFields =
   'The setup has set a field that no call will see, because setupRuns is "once-per-version". ' +
   'To load fields, use "every-start", and move one-time writes to onCreate() and onMigrate().';
 
+/**
+ * Undoes a construction whose setup has written although it should do so only once. `forReads` then constructs again.
+ */
 class RepeatedSetup extends Error {}
 
 export class Construction {

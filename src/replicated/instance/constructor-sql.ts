@@ -1,4 +1,11 @@
-/** Runs the SQL of a constructor, which meets tables that it has set up before, also on nodes that must not write. */
+/**
+ * Runs the SQL of a constructor, which meets tables that it has set up before, also on nodes that must not write.
+ *
+ * Constructors usually run `CREATE TABLE`, `ALTER TABLE … ADD` or `INSERT OR IGNORE` at each start. A replicated class
+ * is constructed again and again, and also for a read on a follower, whose rows only the log may change. So
+ * `Construction` puts this filter between the constructor and the SQL of the call. For a read it runs each write and
+ * undoes it at once, and counts those that would have changed something.
+ */
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";

@@ -1,8 +1,10 @@
 /**
  * The storage of the constructor's first run, which the platform starts outside of any call.
  *
- * That object only serves the node, but the node does not start if it throws.
- * So it reads this node's rows with its own writes, and nothing is stored.
+ * That object only serves as the Raft node, and methods run on later instances. Its writes must not be stored, because
+ * they would reach one node only. But we can't refuse them either, because the node does not start if the constructor
+ * throws. So `Access` gives it this draft. A query sees the node's rows together with the constructor's earlier writes,
+ * in a transaction that is undone.
  */
 
 import type { Value } from "../../sql/insert-rows.ts";
@@ -79,7 +81,10 @@ export class Draft implements StorageScope {
   }
 }
 
-/** The run within a call gets the error. */
+/**
+ * Returns whether the write succeeds. Its error is ignored here, because the constructor gets it when it runs within a
+ * call.
+ */
 function succeeds(write: () => Iterable<unknown>): boolean {
   try {
     skipRows(write());

@@ -1,4 +1,11 @@
-/** Takes from the `ctx` of a replicated object every way past the log. */
+/**
+ * Takes from the `ctx` of a replicated object every way past the log.
+ *
+ * A user's class and its Raft node are the same Durable Object, and get the same `ctx`. A write through the real
+ * `ctx.storage` would change one node only. So `ClassHost` calls `guardContext` before the class's constructor runs. It
+ * redirects the storage to the replicated one, and makes the members that can't be replicated throw an error that names
+ * an alternative.
+ */
 
 /** What a class can use of the storage. */
 export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & {
@@ -15,7 +22,7 @@ interface ContextHost {
 }
 
 const useConnections = "Use connect(), onMessage() and this.send().";
-/** The node's own, and what a class uses in their place. */
+/** The members of `ctx` that a class must not use, each with the advice for its error. */
 const refused = {
   acceptWebSocket: useConnections,
   getWebSockets: useConnections,

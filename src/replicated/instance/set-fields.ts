@@ -1,4 +1,10 @@
-/** Notices whether code sets the public fields of an instance. */
+/**
+ * Notices whether code sets the public fields of an instance.
+ *
+ * A constructor's callback of `blockConcurrencyWhile` may insert first rows, which should happen once, or load fields,
+ * which must happen on each instance. `Construction` tells the two apart by comparing the fields before and after the
+ * callback, including the contents of their maps, sets and arrays. Private fields can't be seen.
+ */
 
 /** @param countsAssignments whether an assignment counts that leaves the value as it was */
 export async function setsFields(

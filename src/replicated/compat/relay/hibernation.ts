@@ -1,4 +1,12 @@
-/** The WebSocket hibernation API of a wrapped class: the leader runs the handlers, and any node can hold the connections. */
+/**
+ * The WebSocket hibernation API of a class from `replicate()`, below `RAFT_FORMAT = "0.5"` or without Node.js
+ * compatibility.
+ *
+ * In that mode the leader runs the handlers, but a client's real socket can end at any node. So the sockets and the
+ * messages to them are replicated rows (`SocketRows`). The class gets stand-ins for its sockets (`InstanceSockets`).
+ * The node with the real socket sends the rows that it has applied, and turns each incoming message into a command
+ * (`SocketRelay`). `earlier-engine.ts` creates this class, which joins the three, and supplies the members of `ctx`.
+ */
 
 import { nodeCompatAdvice } from "../../base/node-compat.ts";
 import type { Target } from "../../../cluster/access/target.ts";
@@ -23,7 +31,7 @@ export interface HibernationHost {
   readonly failed: (error: unknown) => void;
 }
 
-/** Enough for two elections. A socket whose message takes longer is closed. */
+/** How long the command for a client's message may take before its socket is closed. It is enough for two elections. */
 const eventTimeoutMs = 20_000;
 
 export class Hibernation {

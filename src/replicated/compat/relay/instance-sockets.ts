@@ -1,4 +1,11 @@
-/** Gives an instance of a wrapped class its WebSockets, and stores what it has done with them at the end of each call. */
+/**
+ * Gives an instance of a wrapped class its WebSockets, and stores what it has done with them at the end of each call.
+ *
+ * A wrapped class is one from `replicate()`. Below `RAFT_FORMAT = "0.5"`, its real sockets can end at other nodes than
+ * the leader that runs it. So `Hibernation` gives it stand-ins, whose `send` and `close` only fill an outbox. At the
+ * end of the call, `store` writes the outbox and the changed attachments to replicated rows. The node with the real
+ * socket sends the messages when it has applied those.
+ */
 
 import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
 import { utf8Bytes } from "../../../bytes/records.ts";
@@ -7,7 +14,7 @@ import { decodeValue, encodeValue } from "../../codec/values.ts";
 import type { CommandContext } from "../../base/parts.ts";
 import type { Delivery, Payload, SocketEvent, SocketRows, SocketState } from "./socket-rows.ts";
 
-/** In both directions. A message must fit into a row, and into a command. */
+/** The largest message in either direction. A message must fit into a row, and into a command. */
 export const maxMessageBytes = 1024 * 1024;
 /** The platform's limits. */
 const [maxTags, maxTagLength, maxReasonBytes] = [10, 256, 123];

@@ -1,4 +1,10 @@
-/** Takes the place of the relay from the format 0.5 on, and removes the sockets that it has left in the rows. */
+/**
+ * Takes the place of the relay from the format 0.5 on, and removes the sockets that it has left in the rows.
+ *
+ * Below `RAFT_FORMAT = "0.5"`, the WebSockets of a class from `replicate()` are replicated rows, and any node can
+ * "relay" their messages (`socket-relay.ts`). From that format on, the leader hosts the real sockets itself. An
+ * upgraded object can still have the old rows, so the new engine uses these hooks, which do nothing but delete them.
+ */
 
 import type { Code, HibernationHooks } from "../../base/replicated-class.ts";
 import type { Instances } from "../../instance/instances.ts";

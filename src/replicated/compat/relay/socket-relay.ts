@@ -1,4 +1,14 @@
-/** Serves the real WebSockets of a wrapped class that end at this node: applied rows go out, and events become calls. */
+/**
+ * Serves the real WebSockets of a wrapped class that end at this node: applied rows go out, and events become calls.
+ *
+ * A wrapped class is one from `replicate()`. Below `RAFT_FORMAT = "0.5"`, the leader runs its handlers, but a client
+ * connects to the nearest node. Each node has a relay for that. It proposes each message of its clients as a command,
+ * in order. What the class sends is stored in replicated rows (`SocketRows`), and the relay passes on those for its
+ * clients once it has applied them, so nothing leaves before its commit.
+ *
+ * The rows also say which node has which socket. When that is wrong, as after a restart, the relay proposes a "report"
+ * that lists its real sockets.
+ */
 
 import { decodeBase64 } from "../../../bytes/base64.ts";
 import { utf8Bytes } from "../../../bytes/records.ts";
@@ -44,7 +54,10 @@ interface Waiting {
   readonly command: Uint8Array;
 }
 
-/** Longer than `propose` retries. */
+/**
+ * How long the object keeps the result of an event's command, to recognize a repetition. It is longer than `propose`
+ * retries.
+ */
 const keptMs = 5 * 60_000;
 const checkEveryMs = 1000;
 const batch = { events: 100, bytes: 256 * 1024, rows: 64 };
@@ -66,10 +79,16 @@ export class SocketRelay {
   /** Whether the rows may list other sockets for this node than it has. */
   private mayDiffer = true;
   private owesReport = false;
-  /** A node that wakes resumes its sockets later in the same event. */
+  /**
+   * Whether `clients` is complete. A node that wakes from hibernation gets its sockets back later in the same event,
+   * and must not take them for lost before that.
+   */
   private hasResumed = false;
   private checked = { untilMs: 0, peers: [] as readonly string[] };
-  /** A leader of 0.4.0 holds roll calls, and closes the sockets of a node that does not report by the deadline. */
+  /**
+   * The last deadline for which this node has reported. A leader of 0.4.0 sets such deadlines, and closes the sockets
+   * of a node that does not report in time.
+   */
   private answeredDeadline: number | undefined;
 
   constructor(host: RelayHost) {
@@ -100,7 +119,11 @@ export class SocketRelay {
     this.checked = { untilMs: command.clusterMs + checkEveryMs, peers: nodes.filter((node) => node !== host.node) };
   }
 
-  /** The leader knows of the loss only until it hibernates, and no call may come before that. A report serves as the command. */
+  /**
+   * Called when the leader has lost a peer. `forgetLost` removes that peer's sockets only within a command, but the
+   * leader forgets the loss when it hibernates, and no call may come before that. So it proposes a report as that
+   * command.
+   */
   peerLost(node: string): void {
     if (this.sending === null && this.tables?.rows.nodes().includes(node) === true) this.report();
   }

@@ -1,4 +1,11 @@
-/** Stores the WebSockets of a wrapped class and its messages to them. */
+/**
+ * Stores the WebSockets of a wrapped class and its messages to them.
+ *
+ * A wrapped class is one from `replicate()`. Below `RAFT_FORMAT = "0.5"`, the leader runs its handlers, but a client's
+ * real socket can end at any node. So each socket is a replicated row with its tags and attachment, and each `send`
+ * becomes a row of `Messages`, which that node delivers (`SocketRelay`). The class accepts a socket before the client
+ * has connected. The node that gets the connection then "claims" it with a report of its sockets.
+ */
 
 import { type ByteReader, ByteWriter } from "../../../bytes/records.ts";
 import type { Sql } from "../../../state-machine.ts";
@@ -34,7 +41,7 @@ interface Settings {
 
 export const restarted: Ending = [1012, "Connect again.", false];
 
-/** A node has this long to claim a new socket. */
+/** A new socket is removed unless a node claims it within this time. */
 const claimMs = 10_000;
 const maxRowLength = 256 * 1024;
 
@@ -149,7 +156,7 @@ export class SocketRows implements Part {
     this.dropHolder(ids);
   }
 
-  /** Leaves what the restart of a plain object does. */
+  /** Removes all sockets and the automatic response, as the restart of an ordinary Durable Object does. */
   restart(context: CommandContext): void {
     const ids = this.all().map(([id]) => id);
     this.forget(ids, context);

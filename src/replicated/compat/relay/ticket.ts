@@ -1,4 +1,10 @@
-/** Opens the real WebSocket for one that a wrapped class has accepted, at the node nearest to the client. */
+/**
+ * Opens the real WebSocket for one that a wrapped class has accepted, at the node nearest to the client.
+ *
+ * Below `RAFT_FORMAT = "0.5"`, the `fetch` of a class from `replicate()` accepts only a stand-in, and its response
+ * carries a `Ticket` for that. The calling Worker presents the ticket to a node, whose `SocketRelay` then serves the
+ * connection.
+ */
 
 import type { Target } from "../../../cluster/access/target.ts";
 import { clientOf } from "../../calls/object-calls.ts";
