@@ -1,4 +1,10 @@
-/** Describes how a Worker is wrapped for a local cluster, without a change to its code. */
+/**
+ * Describes how a Worker is wrapped for a local cluster, without a change to its code.
+ *
+ * A local cluster adds faults, a test clock or the rules of Cloudflare's network to a user's project.
+ * `src/local/emulate.ts` generates an entry module that imports the project's Worker, the `Subject`, and exports
+ * wrapped versions of its handlers and its classes. This file has the types and helpers that all those wrappers share.
+ */
 
 import type { Env } from "../env.ts";
 import type { KeyValueNode } from "../kv-node.ts";
@@ -28,7 +34,10 @@ export interface Subject {
   readonly worker: Exported;
   /** Its classes of Durable Objects, by binding. */
   readonly classes: Readonly<Record<string, { readonly prototype: unknown } | undefined>>;
-  /** Whether it is the shipped Worker, of which each emulated isolate can have an instance. */
+  /**
+   * Whether it is this package's own Worker, and not a user's. Each emulated isolate can then have an instance of its
+   * own.
+   */
   readonly isShipped?: boolean;
   /** Its cron triggers. */
   readonly crons?: readonly string[];

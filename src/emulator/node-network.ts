@@ -1,4 +1,9 @@
-/** Puts a network of its own between a node and its peers, which can lose, delay or repeat calls. */
+/**
+ * Puts a network of its own between a node and its peers, which can lose, delay or repeat calls.
+ *
+ * A node reaches its peers through the binding of their class. The local cluster and the tests give it the result of
+ * `networkOver` instead. That hands each call to their own function, which decides whether and when to deliver it.
+ */
 
 import type { Env } from "../env.ts";
 import { internalOrigin } from "../protocol/calls.ts";
@@ -16,7 +21,10 @@ export interface PeerCall {
 
 type Options = DurableObjectNamespaceGetDurableObjectOptions;
 
-/** Returns a namespace for a node, of which it uses only `getByName`, `fetch` and `meetMethod`. `carry` makes each call. */
+/**
+ * Returns a namespace with only what a node uses: `getByName`, and stubs with `fetch` and `meetMethod`. `carry` makes
+ * each call.
+ */
 export function networkOver(
   namespace: Env["RAFT_NODE"],
   carry: (call: PeerCall) => Promise<Response>,

@@ -1,4 +1,9 @@
-/** The clock that a test can move, which only `startCluster` bundles into a Worker. */
+/**
+ * The clock that a test can move, which only `startCluster` bundles into a Worker.
+ *
+ * A test can skip hours, so that leases expire and alarms fire without a wait. It does so through the routes that this
+ * file adds to the local cluster.
+ */
 
 import { nodeBindings } from "../emulation.ts";
 import { routes } from "../live/worker.ts";

@@ -1,4 +1,9 @@
-/** Sets the clocks of an isolate ahead, while timers and the platform's alarms keep running in real time. */
+/**
+ * Sets the clocks of an isolate ahead, while timers and the platform's alarms keep running in real time.
+ *
+ * A test can move the time of a local cluster forward (`jump.ts`). Loading this module patches `Date` and
+ * `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
+ */
 
 import { intercept } from "../../replicated/sandbox/global-patch.ts";
 import { type ClockState, stateGlobal } from "./state.ts";

@@ -1,4 +1,11 @@
-/** Divides the requests below `/live/` between the cluster's routes and the application. */
+/**
+ * Divides the requests below `/live/` between the cluster's routes and the application.
+ *
+ * Up to 0.5.0, a local cluster had its "control" routes, such as those that stop a node, below `/live/`. Scripts still
+ * call them there, but the user's application can have pages below that path too. Neither side can always be asked
+ * first. So a request goes to the cluster if it exactly matches a control request, and otherwise to the application,
+ * with the cluster as the fallback for a 404.
+ */
 
 import { noSuchPath } from "../../app.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";

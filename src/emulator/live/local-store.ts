@@ -1,4 +1,10 @@
-/** Serves the store's API in a local cluster, whether or not the project's Worker does. */
+/**
+ * Serves the store's API in a local cluster, whether or not the project's Worker does.
+ *
+ * raftctl and the console need the HTTP API of the key-value store, but a user's Worker need not mount it. So the local
+ * cluster wraps that Worker, and serves the API below its own path as `store/`. All other requests go to the
+ * application.
+ */
 
 import { enterMount } from "../../api/mount-point.ts";
 import { createApp, createdApps } from "../../app.ts";
@@ -16,7 +22,8 @@ export function withLocalStore(exported: Subject["worker"]): Handlers {
     ...worker,
     ...(worker.scheduled !== undefined && { scheduled: worker.scheduled.bind(worker) }),
     fetch(request, env, context) {
-      // An application that handles every path would take the search for the API for a visitor.
+      // The tools send probes with this header to find out where the Worker has mounted the API. An application that
+      // handles every path would take one for a visitor, so we answer it here.
       if (!mayServeRoot && request.headers.has("x-live-probe")) return new Response(null, { status: 404 });
       const application = (given: Request) => worker.fetch(given, env, context);
       const { pathname } = new URL(request.url);

@@ -1,4 +1,10 @@
-/** Puts a class of nodes on a network that the live page and tests can watch and disturb. */
+/**
+ * Puts a class of nodes on a network that the live page and tests can watch and disturb.
+ *
+ * The live page is the part of the console that draws the messages of a local cluster, and has buttons for faults.
+ * `liveNode` returns a subclass of a node for that. Its calls to its peers pass through `liveNetwork`, which records
+ * them, and drops or delays them according to the faults in `stage`. A node that is stopped answers no request.
+ */
 
 import type { Env } from "../../env.ts";
 import { machinePaths } from "../../node/calls/client-calls.ts";
@@ -66,7 +72,10 @@ export function liveNode(Node: NodeClass): NodeClass {
   };
 }
 
-/** A caller lends and leases references by RPC, which a wrapped class serves without its node. So its faults are added there too. */
+/**
+ * Wraps the nodes of all replicated classes. A class from `replicate()` also has one RPC method, by which callers pass
+ * functions, and which does not go through its node's `fetch`. So a stopped or cut off node has to fail there too.
+ */
 export function wrapLiveClasses(wrap: (Node: NodeClass) => NodeClass): void {
   wrapReplicatedClasses(wrap);
   const meet = Reflect.get(Wrapped.prototype, meetMethod) as (...args: unknown[]) => unknown;

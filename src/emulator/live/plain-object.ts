@@ -1,4 +1,9 @@
-/** One plain Durable Object, which the live page shows beside the group. */
+/**
+ * One plain Durable Object, which the live page shows beside the group.
+ *
+ * The page of the local console writes to both, so that a visitor can stop this object and a node of the group, and
+ * compare what happens.
+ */
 
 import { DurableObject } from "cloudflare:workers";
 import { stage } from "./stage.ts";

@@ -1,4 +1,8 @@
-/** How long a message takes between the regions of two nodes. */
+/**
+ * How long a message takes between the regions of two nodes.
+ *
+ * A local cluster can delay its calls as if each node were in the region that `RAFT_MEMBERS` gives it.
+ */
 
 import { readMembers } from "../../env.ts";
 import { isRegion, roundTripMs } from "../network/rules.ts";

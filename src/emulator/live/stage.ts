@@ -1,4 +1,10 @@
-/** Holds the messages between the nodes, and the faults that the live page or a test has caused. */
+/**
+ * Keeps the messages between the nodes, and the faults that the live page or a test has caused.
+ *
+ * The live page is the part of the console that draws a local cluster. The routes in `worker.ts` set faults here, and
+ * read the recent messages. The nodes (`node.ts`) check the faults before each call, and add their messages while the
+ * page is open. A node's object is named `group/node`.
+ */
 
 import { BoundedMap } from "../../support/bounded-map.ts";
 
@@ -17,13 +23,13 @@ export interface SeenMessage {
 export type Fault = "stopped" | "cut" | "slow";
 
 const keptMessages = 500;
-/** Only tests empty the list, and a local cluster can run for days. */
+/** The limit of `usedObjects`. Only tests empty that list, and a local cluster can run for days. */
 const maxUsedObjects = 10_000;
 /** The page counts as closed when it has not asked for this long. */
 const watchMs = 3000;
 export const slowMs = 150;
 
-/** All objects of a local cluster run in one isolate, so they share it. */
+/** All objects of a local cluster run in one isolate, so they can share this state as a module's variable. */
 class Stage {
   private readonly messages: SeenMessage[] = [];
   private readonly faults = new Map<string, Fault>();
@@ -35,7 +41,10 @@ class Stage {
   /** One-way delays between regions, by the names of both. */
   delayMs: (from: string, to: string) => number = () => 0;
   isPlainObjectStopped = false;
-  /** How many calls of a test are looking for a leader. Unlike the application's, their confirmations are no use of a group. */
+  /**
+   * How many of a test's requests are looking for a leader. Such a search confirms the leader as a read of the
+   * application does, but must not count for `usedObjects`.
+   */
   leaderSearches = 0;
   /** By their ids, the objects that the application has used since a test last asked. */
   readonly usedObjects = new BoundedMap<string, { readonly group: string; readonly node: string }>(maxUsedObjects);

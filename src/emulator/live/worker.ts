@@ -1,4 +1,11 @@
-/** Adds the routes of a local cluster to a Worker: those of the console's live page, and those of tests. */
+/**
+ * Adds the routes of a local cluster to a Worker: those of the console's live page, and those of tests.
+ *
+ * The live page draws the messages between nodes, and both it and tests can stop a node, cut off a region or run the
+ * cron trigger. `liveWorker` wraps the user's Worker, the `Subject`, and serves these routes below `/_durable-raft/`,
+ * and below the earlier `/live/`. Most of them only read or change `stage`, the state that all nodes of the local
+ * cluster share. Any other request goes to the application.
+ */
 
 import { isFromFirstAdmin } from "../../api/auth/auth.ts";
 import { unauthorized } from "../../api/auth/caller.ts";
@@ -36,7 +43,7 @@ interface Call {
   readonly operands: readonly string[];
 }
 
-/** By method and first segment. All other paths belong to the Worker. */
+/** The routes, by their method and the first segment of their path. All other paths belong to the Worker. */
 export const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
   ["GET messages", messages],
   ["POST nodes", setFault],
@@ -136,7 +143,7 @@ async function setFault(call: Call): Promise<Response> {
   const isOfOneClass = fault === "stopped" && new URL(request.url).searchParams.has("binding");
   stage.setFault(id, null);
   stage.setFault(isOfOneClass ? id : object, fault as Fault | null);
-  // The call fails with the object.
+  // This call makes the object abort itself, so it always fails.
   if (fault === "stopped") {
     const stub = nodes.getByName(object);
     await stub.fetch(crashAddress).catch(() => undefined);

@@ -1,4 +1,9 @@
-/** An R2 bucket with the network's rules: one write a second to a key, and lists in short pages. */
+/**
+ * An R2 bucket with the network's rules: one write a second to a key, and lists in short pages.
+ *
+ * Local workerd has neither limit, so code that ignores them would fail only in a deployment. The emulated network
+ * therefore gives the Worker this wrapper in place of the bucket of the backups.
+ */
 
 import { realTime } from "./real-time.ts";
 import { limits, platformError } from "./rules.ts";

@@ -1,4 +1,10 @@
-/** Gives the code of each object, and of each request to the Worker, its own time and limits. */
+/**
+ * Gives the code of each object, and of each request to the Worker, its own time and limits.
+ *
+ * On Cloudflare's network, each Durable Object has its own clock, and each object or request can wait for only six
+ * calls at once. In the local emulation they all share one isolate. So each runs with a `Context` in its async context,
+ * and loading this module replaces `Date.now` and the timer functions with ones that ask that context.
+ */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { realTime } from "./real-time.ts";

@@ -1,4 +1,8 @@
-/** The route that shows the state of the network and sets its faults. */
+/**
+ * The route that shows the state of the network and sets its faults.
+ *
+ * Tests and developers call it as `/_durable-raft/network`, in a local cluster that emulates Cloudflare's network.
+ */
 
 import { isObject, parseJson } from "../../protocol/json.ts";
 import { isRegion, regions } from "./rules.ts";
@@ -16,7 +20,7 @@ export async function controlNetwork(request: Request): Promise<Response> {
   return Response.json({ faults: world.faults, counts: world.counts, objects });
 }
 
-/** Returns the mistake if there is one. */
+/** Returns the faults, or a message that says what is invalid. */
 function readFaults(body: unknown): Faults | string {
   if (!isObject(body)) return 'The body must be an object, such as {"regions": {"weur": "sick"}} or {}.';
   const { regions: given = {}, refusal = null, ...others } = body;

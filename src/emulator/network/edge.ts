@@ -1,4 +1,11 @@
-/** Serves requests as Cloudflare's edge does: in many short-lived isolates, and with an end to each request's work. */
+/**
+ * Serves requests as Cloudflare's edge does: in many short-lived isolates, and with an end to each request's work.
+ *
+ * Locally, one isolate serves all requests, and so always knows the leader of each group. It also lets background work
+ * run for good. A deployment does neither, so bugs could hide here. The emulated network therefore passes each request
+ * to `serveAtEdge`. That picks one of several pretended isolates in the request's region, each with its own caches. It
+ * also drops the request's timers and calls 30 seconds after its response.
+ */
 
 import { createApp } from "../../app.ts";
 import { Raft } from "../../binding/entrypoint.ts";
@@ -18,12 +25,15 @@ const regionHeader = "x-network-region";
 /** Requests with the same name here share an isolate. Without it, chance selects one. */
 const isolateHeader = "x-network-isolate";
 
-/** An app has all that an isolate knows of groups and tokens. The state of modules stays shared. */
+/** One pretended isolate. Its `app` has all that it knows of groups and tokens. The state of modules stays shared. */
 interface Isolate {
   readonly app: Handlers;
   readonly env: Env;
   readonly region: Region;
-  /** Its own clients, by the shared ones that they stand in for. */
+  /**
+   * A project's modules create their `ClusterClient`s once. This map has the isolate's own replacement for each of
+   * those.
+   */
   readonly clients: WeakMap<ClusterClient, ClusterClient>;
   readonly endsAtMs: number;
 }

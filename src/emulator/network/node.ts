@@ -1,4 +1,11 @@
-/** Puts a class of nodes on the network: its clock, its commits and its calls. */
+/**
+ * Puts a class of nodes on the network: its clock, its commits and its calls.
+ *
+ * This is the part of the local emulation of Cloudflare's network that wraps a Raft node. Each event of the node runs
+ * in an `ObjectContext`, which gives it a lagging clock, and counts how deep its chain of requests is. The context also
+ * watches the node's writes. A real commit takes time, during which the output gate lets no message leave, so each
+ * write delays the node's next messages.
+ */
 
 import { type Env, readMembers } from "../../env.ts";
 import type { NodeClass } from "../emulation.ts";
@@ -11,7 +18,7 @@ import { type Site, world } from "./world.ts";
 
 export function nodeOnNetwork(Node: NodeClass): NodeClass {
   return class extends Node {
-    // A name of TypeScript's `private` could be one of the base class, too.
+    // A field with TypeScript's `private` could collide with one of the base class.
     readonly #context: ObjectContext;
 
     constructor(given: DurableObjectState, env: Env, ctx = given) {
@@ -54,7 +61,10 @@ class ObjectContext implements Context {
     lagged: (lagMs) => world.recordMax("max_clock_lag_ms", lagMs),
     delayed: (chain) => world.recordMax("max_timer_chain", chain),
   });
-  /** The oldest first. The newest one stays after its response, until another one comes (workerd, `IncomingRequest`). */
+  /**
+   * The object's open requests, the oldest first. The depth of its calls counts from the newest one, which stays after
+   * its response until another one comes (workerd, `IncomingRequest`).
+   */
   private readonly requests: { readonly depth: number; isAnswered: boolean }[] = [];
   private committedTurn = 0;
 
@@ -112,7 +122,7 @@ class ObjectContext implements Context {
     };
   }
 
-  /** The writes of a turn are one commit. */
+  /** Delays the object's messages by the time of one commit. All writes of one turn share that commit. */
   private commit(): void {
     const { turn } = this.clock;
     if (turn === this.committedTurn) return;

@@ -1,4 +1,11 @@
-/** The clock and the timers of one object on the network: time stands, lags and then jumps. */
+/**
+ * The clock and the timers of one object on the network: time stands, lags and then jumps.
+ *
+ * On Cloudflare, `Date.now()` does not advance while an object's code runs. It also never passes the earliest pending
+ * timer, and falls behind real time while the object is busy. Raft's timeouts must work with such a clock, so the local
+ * emulation of the network gives each node this one. Its figures are in `rules.ts`. A "turn" is one event of the node
+ * with all its microtasks.
+ */
 
 import type { RealTime } from "./real-time.ts";
 import { clock, type Draw } from "./rules.ts";
@@ -6,13 +13,16 @@ import { clock, type Draw } from "./rules.ts";
 interface Timer {
   readonly dueMs: number;
   readonly work: () => void;
-  /** How many timers before it have each set the next one for a time that had passed. */
+  /**
+   * The length of the chain of timers that has led to this one, in which each was set by the previous one for a real
+   * time that had already passed. Such a chain keeps the clock behind.
+   */
   readonly chain: number;
 }
 
 export interface ClockObserver {
   lagged(lagMs: number): void;
-  /** Called for a timer that holds the clock, with the length of its chain. */
+  /** Called for a timer that keeps the clock behind, with the length of its chain. */
   delayed(chain: number): void;
 }
 

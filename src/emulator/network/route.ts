@@ -1,4 +1,11 @@
-/** Delays the messages of one call: its request, its response, and what follows in a stream or a WebSocket. */
+/**
+ * Delays the messages of one call: its request, its response, and what follows in a stream or a WebSocket.
+ *
+ * The local emulation of Cloudflare's network creates two `Route`s for each call, one in each direction (`calls.ts`). A
+ * message leaves when its sender's writes count as durable, and then takes the time for the distance between the two
+ * regions and for its size. A "sick" region adds a random delay, and a "hanging" one lets nothing through until the
+ * fault ends.
+ */
 
 import { realTime, sleepUntil } from "./real-time.ts";
 import { drawOneWayMs, roundTripMs, sickness, transferMs } from "./rules.ts";
@@ -6,7 +13,7 @@ import { type Site, world } from "./world.ts";
 
 /** How much of a body may be under way. Beyond it, the sender has to wait. */
 const windowBytes = 1024 * 1024;
-/** How often held messages look whether their region still hangs. */
+/** How often a delayed message checks whether its region still hangs. */
 const hangCheckMs = 200;
 
 /** One direction of a call. Its messages arrive in order. */
@@ -37,7 +44,7 @@ export class Route {
     return this.lastArrivalMs;
   }
 
-  /** Waits for the arrival of a message of an open connection. A hanging region holds it, but does not lose it. */
+  /** Waits for the arrival of a message of an open connection. A hanging region delays it, but does not lose it. */
   async arrival(arrivalMs: number, signal?: RequestInit["signal"]): Promise<void> {
     await sleepUntil(arrivalMs);
     while (world.suffers("hanging", ...this.exposed)) {

@@ -61,7 +61,7 @@ export const clock = {
   lagPerTurn: measured({ least: 1.7, most: 4.2 }),
 };
 
-/** The time until a write is confirmed. The output gate holds all later messages of the object meanwhile. */
+/** The time until a write is confirmed. All later messages of the object wait at its output gate meanwhile. */
 export const commits = {
   idleMs: measured(21),
   busyMs: measured({ median: 52, p99: 192 }),

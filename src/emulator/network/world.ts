@@ -1,4 +1,10 @@
-/** The state of the network: where objects are, which faults are in force, and what has happened. */
+/**
+ * The state of the network: where objects are, which faults are in force, and what has happened.
+ *
+ * A local cluster can emulate Cloudflare's network. All parts of that emulation share the one `world`. They look up the
+ * region of each object and its faults here, and count the events that a deployment should avoid, such as calls that
+ * had to queue. Tests set the faults and read the counts through `control.ts`.
+ */
 
 import { isRegion, type Region } from "./rules.ts";
 
@@ -15,7 +21,7 @@ export interface Faults {
 /** One end of a call. */
 export interface Site {
   region: Region;
-  /** Until this real time the output gate holds all messages. */
+  /** The real time at which its last write counts as durable. Until then the output gate lets no message leave. */
   durableAtMs: number;
 }
 
@@ -32,7 +38,7 @@ function noCounts() {
     /** Calls and timers of requests whose time was over. */
     ended_work: 0,
     max_clock_lag_ms: 0,
-    /** The longest chain of timers that has held the clock of an object. */
+    /** The longest chain of timers that has kept the clock of an object behind (`ObjectClock`). */
     max_timer_chain: 0,
     /** Alarms that were set for the present or the past of their object's clock. */
     past_alarms: 0,
