@@ -1,4 +1,11 @@
-/** Infers the outcome of unanswered writes: a value that was read was written before the end of the read. */
+/**
+ * Infers the outcome of unanswered writes: a value that was read was written before the end of the read.
+ *
+ * A write that timed out may have taken effect at any later time, or never, and the search for a linearizable order has
+ * to try each possibility. But if a read has returned a value that only this write can have stored, the write has
+ * succeeded, and did so before that read ended. The model of the key-value store gives such writes that outcome, which
+ * shortens the search.
+ */
 
 import type { Completion, Operation } from "./history.ts";
 import type { KeyValueAnswer, KeyValueCall, Seen, Step } from "./key-value-call.ts";
@@ -8,7 +15,7 @@ type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;
 /** A way in which a key can have got a value. */
 interface Source {
   readonly operation: KeyValueOperation;
-  /** The branch of a transaction. */
+  /** For a transaction, whether the write is in its branch for success. True for a single put. */
   readonly succeeded: boolean;
 }
 

@@ -1,4 +1,10 @@
-/** The requests to a key-value store, its responses, and their text form. */
+/**
+ * The requests to a key-value store, its responses, and their text form.
+ *
+ * A history for the linearizability checker records each operation in these types, whichever API the client has used.
+ * The APIs return different details, so some fields of a response are optional, and `key-value-model.ts` checks those
+ * that are there. The text form appears in counterexamples.
+ */
 
 /** A condition for a write. */
 export type Condition =

@@ -1,4 +1,13 @@
-/** The model of the key-value store: values, rising revisions, conditions, lists and transactions. */
+/**
+ * The model of the key-value store: values, rising revisions, conditions, lists and transactions.
+ *
+ * The linearizability checker tries orders of the recorded operations. For each one, it asks `step` whether the
+ * operation could have had its response in the present state, and which states can follow. A response of null means
+ * that the client got none. The revision of such a write is unknown, or "open", until a read returns it.
+ *
+ * A revision in a response also fixes the order of its operation, which `place` reports, so the search rarely has to
+ * guess.
+ */
 
 import {
   type Compare,
@@ -24,7 +33,8 @@ import { inferOutcomes } from "./infer.ts";
 import type { Model } from "./model.ts";
 
 /**
- * A store that uses all revisions without gaps.
+ * Returns a stricter model, for a store that uses all revisions without gaps. Between two known revisions, only as many
+ * unanswered writes can then have taken effect as there are unused revisions.
  *
  * @param others revisions of writes that are not in the history
  */

@@ -1,8 +1,10 @@
 /**
  * The state of a key-value store, as far as a history reveals it.
  *
- * The revision of a write without a response is unknown. It stays open, between the revisions of the writes before and
- * after it, until a read returns it.
+ * This is the state of `key-value-model.ts`, against which the linearizability checker tries orders of operations. It
+ * is immutable, because the search returns to earlier states. Suppose that a put times out between two writes with the
+ * revisions 7 and 12. If it took effect there, its revision is unknown. So it stays "open", with 7 and 12 as its
+ * bounds, until a read returns it.
  */
 
 /** A write of one or more keys that is the newest of at least one of them. */

@@ -1,4 +1,11 @@
-/** The contract between the checker and a model of a sequential store. */
+/**
+ * The contract between the checker and a model of a sequential store.
+ *
+ * The checker searches for an order of concurrent operations in which each response is the one that a store without
+ * concurrency would give. A model describes that store, chiefly by `step`. Its optional members only make the search
+ * faster. One of them is the "place" of an operation: a number, such as the revision in its response, that shows its
+ * position in the order.
+ */
 
 import type { Completion, Operation } from "./history.ts";
 

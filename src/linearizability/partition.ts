@@ -1,4 +1,9 @@
-/** Splits a history into parts that share no keys, directly or through other operations. */
+/**
+ * Splits a history into parts that share no keys, directly or through other operations.
+ *
+ * The search for a linearizable order can take exponential time, so the checker runs it on each part alone. An
+ * operation with several keys, such as a transaction, joins their parts into one.
+ */
 
 import type { Operation } from "./history.ts";
 

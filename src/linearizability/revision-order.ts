@@ -6,7 +6,7 @@
  */
 
 export interface RevisionSeen {
-  /** A request with its response. */
+  /** Describes the request and its response, for the report of a violation. */
   readonly text: string;
   readonly invokedAtMs: number;
   readonly atMs: number;

@@ -1,14 +1,19 @@
 /**
  * Searches for an order in which operations can have taken effect one after the other.
  *
- * J. M. Wing and C. Gong, "Testing and verifying concurrent objects", 1993; G. Lowe, "Testing for linearizability", 2017.
- * A configuration is the set of operations in the order and the resulting state; the search visits none twice. Three rules
- * keep long histories with many unknown outcomes feasible:
+ * This is the core of the linearizability checker, and `check.ts` runs it on each part of a history. It is a
+ * depth-first search: it appends an operation that the times allow next, asks the `Model` whether its response fits,
+ * and goes back if none does. An operation is "unknown" if its client got no response. The model can give a completed
+ * one a "place", such as its revision, and those must then appear in that order.
  *
- * - An operation that fits and changes nothing is placed at once, without alternatives: if it can come later, it can come
- *   now.
- * - Operations with unknown outcome are tried last and may be left out. The next operation must depend on them: otherwise
- *   the order without them is as good.
+ * J. M. Wing and C. Gong, "Testing and verifying concurrent objects", 1993; G. Lowe, "Testing for linearizability",
+ * 2017. A configuration is the set of operations in the order and the resulting state; the search visits none twice.
+ * Three rules keep long histories with many unknown outcomes feasible:
+ *
+ * - An operation that fits and changes nothing is placed at once, without alternatives: if it can come later, it can
+ *   come now.
+ * - Operations with unknown outcome are tried last and may be left out. The next operation must depend on them:
+ *   otherwise the order without them is as good.
  * - If two configurations differ only in these, the one that has used fewer allows all that the other does.
  */
 
