@@ -1,4 +1,11 @@
-/** The middleware around every route, for the HTTP API and for the binding `Raft`. */
+/**
+ * The middleware around every route, for the HTTP API and for the binding `Raft`.
+ *
+ * `app.ts` and `binding/client-requests.ts` each call `baseApp`, then `guardRoutes`, and then add their routes. The
+ * first handles what follows every response: it releases the request's memory, counts the request, discards the body of
+ * a refused one, and lists a newly used group in the directory. The second authorizes the caller, and writes the audit
+ * log.
+ */
 
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
@@ -40,7 +47,7 @@ export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, terms
     // A group also exists if it has answered with an error, such as that of a missing key.
     const isServed = status < 400 || c.res.headers.has("x-raft-served-by");
     const { group, rest } = splitPath(c.req.path);
-    // Without a rest, the path is about the group as a whole.
+    // If nothing follows the group in the path, the request administers the group and does not use it.
     if (!isServed || !c.req.path.startsWith("/v1/") || rest === "") return;
     // Some routes succeed without a token, and some without a call to a node.
     const isUsed = mayUseGroup(c.req.raw, group) && cluster.lastPosition(group) !== undefined;
@@ -71,7 +78,8 @@ export function guardRoutes(
     const { status } = c.res;
     const isMissing = status === 405 || (status === 404 && c.error === undefined);
     if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, group, status, unnamedCaller);
-    // The bookmark belongs to another group, and the headers of an upgraded connection can't be changed.
+    // The response echoes the request's bookmark unless it has a newer one. There are two exceptions: `future_index`
+    // shows that the bookmark belongs to another group, and the headers of an upgraded connection can't be changed.
     const isForeign = c.error instanceof ApiError && c.error.code === "future_index";
     if (status !== 101 && !isForeign) keepBookmark(raw, c.res);
     const hasHashedKey = (access?.scope ?? "") !== "" && raw.headers.has("idempotency-key");
@@ -93,7 +101,7 @@ function isOfKeys(path: string): boolean {
   return /^kv(?:\/|$)/.test(splitPath(path).rest);
 }
 
-/** Only clients who may use the group see its position. */
+/** Returns the response for an error. Only a caller that may use the group gets its position in the headers. */
 export function respondTo(error: ApiError, c: ApiContext, cluster: ClusterClient, terms?: Terms): Response {
   const { group } = splitPath(c.req.path);
   const isShown = error.code !== "forbidden" && mayUseGroup(c.req.raw, group);

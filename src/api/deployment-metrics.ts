@@ -1,4 +1,10 @@
-/** Writes a survey of all groups in Prometheus' text format. */
+/**
+ * Writes a survey of all groups in Prometheus' text format.
+ *
+ * `GET /v1/deployment/metrics` returns this text. A survey is the collected health reports of all groups. A scrape must
+ * not wake idle groups, so only nodes that are awake contribute their own metrics. For the others, a few gauges are
+ * derived from their summaries in the survey.
+ */
 
 import { healthLevels } from "../cluster/health/findings.ts";
 import type { NodeSummary, Survey, SurveyedGroup } from "../cluster/health/survey.ts";

@@ -1,4 +1,11 @@
-/** Responses with server-sent events (HTML Standard, section 9.2). */
+/**
+ * Responses with server-sent events (HTML Standard, section 9.2).
+ *
+ * Watches and observers of elections send an open-ended series of events. Requests that wait long, such as a lock or a
+ * restore, can use a stream for their single result (`outcomeEvents`). In both cases the Worker sends comments while
+ * nothing happens, which keep proxies from closing the connection and reveal a client that has left. The status 200 is
+ * already sent by then, so a later error becomes a last event named `failure`.
+ */
 
 import { ApiError, errorJson, internalError, statusOfCode } from "../cluster/base/errors.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
@@ -110,8 +117,9 @@ export function lastEventIdOf(headers: Headers, parameters: Parameters): string 
 }
 
 /**
- * Sends an `EventSource` an error that may pass as an event, after which it reconnects. Other clients get the status,
- * and so does an `EventSource` whose request is wrong.
+ * Runs the handler of a stream. An `EventSource` never reconnects after a status other than 200, so it gets a temporary
+ * error (429 or 503) as an event instead. Other clients get the status, and so does an `EventSource` whose request is
+ * invalid.
  */
 export async function streamFailures(
   call: RouteCall,

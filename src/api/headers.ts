@@ -1,4 +1,11 @@
-/** Reads and writes the headers of the API: conditions, idempotency keys, metadata and bookmarks. */
+/**
+ * Reads and writes the headers of the API: conditions, idempotency keys, metadata and bookmarks.
+ *
+ * The routes call these functions, which throw `invalid_header` for a header that is malformed or unsupported.
+ * Conditions are HTTP's `If-Match` and `If-None-Match`, with a key's revision as its ETag. A bookmark is an opaque
+ * position in a group's log. Each response has one, and a client that sends it with a later read gets a state that is
+ * at least as new, even from a follower.
+ */
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { writeExactJson } from "../bytes/exact-json.ts";
@@ -13,8 +20,9 @@ import { ApiError } from "../cluster/base/errors.ts";
 import type { Refuse } from "./parse.ts";
 
 /**
- * An entity tag of this API: the key's `mod_revision`. It identifies the value, so a weak tag does so, too: RFC 9110 rules
- * out weak tags in `If-Match` for servers that can't tell.
+ * Matches an entity tag of this API, which is the key's `mod_revision` in quotes. RFC 9110 rules out weak tags in
+ * `If-Match`, because a server may be unable to tell whether the value is the same. Here the revision identifies the
+ * value, so a weak tag is accepted too.
  */
 const revisionTag = /^(?:W\/)?"(0|[1-9]\d{0,15})"$/;
 /** `If-None-Match` may have several tags, and weak ones: proxies weaken a tag when they compress the response. */

@@ -1,4 +1,10 @@
-/** Removes the path of a mount from a request, and keeps it for the responses that contain addresses. */
+/**
+ * Removes the path of a mount from a request, and keeps it for the responses that contain addresses.
+ *
+ * An application can serve the API below a path of its own, such as `/store`, which is called the mount. The routes
+ * then see `/v1/kv` in place of `/store/v1/kv`. The console and the OpenAPI document need the removed path for their
+ * links.
+ */
 
 import { rawPath } from "./group-request.ts";
 

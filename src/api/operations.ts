@@ -1,4 +1,11 @@
-/** Reads the operations of a transaction from JSON. */
+/**
+ * Reads the operations of a transaction from JSON.
+ *
+ * Clients send operations such as `{"put": {"key": "a", "value": "1"}}` in the body of `POST /txn`, and one per line in
+ * a batch or a stream of commands. The binding `Raft` converts its arguments to the same form. `OperationReader`
+ * validates them, and returns the store's own types. The store takes only durations, so an `expires_at` is converted
+ * with the current time, which the reader gets as `nowMs`.
+ */
 
 import { logAccess } from "../cluster/base/log.ts";
 import { parseExactJson } from "../bytes/exact-json.ts";
@@ -154,12 +161,18 @@ function readRange(fields: Fields): RangeOperation {
 
 const kinds = ["put", "get", "delete", "increment", "txn"] as const;
 
-/** Matches all JSON whose operations depend on the time. The characters of a name can be escapes. */
+/**
+ * Matches every JSON text that may have the field `expires_at`, also if letters of that name are written as `\u`
+ * escapes.
+ */
 const mayHaveExpiry = /expires_at|\\u00[5-7]/;
 
 /**
- * Reads a line of a batch or of a stream, and throws if it is invalid at any time. The result builds its transaction, and parses
- * the text again only if it depends on the time: parsed metadata can take many times the memory of its text.
+ * Validates a line of a batch or of a stream, and returns a function that builds its transaction for a given time.
+ * Throws if the line is invalid whatever the time.
+ *
+ * Parsed metadata can take many times the memory of its text, so the function does not retain `value`. If the line has
+ * an `expires_at`, the function parses the text again.
  *
  * @param text the line that `value` was parsed from. It can also have the `id` of a stream
  */
@@ -172,7 +185,8 @@ function lineAt(nowMs: number, value: unknown, path: string): TxnOperation {
   try {
     return single(new OperationReader(nowMs).operation(value, path));
   } catch (error) {
-    // A line keeps its error until the response, and the stack of this one keeps the parsed JSON.
+    // The error of a line is retained until the response, and the stack of this error would retain the parsed JSON. So
+    // it is replaced by a copy.
     throw error instanceof ApiError ? new ApiError(error.code, error.message, { facts: error.facts }) : error;
   }
 }
@@ -264,7 +278,10 @@ export class OperationReader {
 
 let hasWarned = false;
 
-/** JSON writes NaN as null, so such an amount is mostly a failed computation. Released programs rely on the 1, and may send many. */
+/**
+ * Logs once per isolate that an increment had `"by": null`. JSON writes NaN as null, so this is usually a failed
+ * computation. It still adds 1, because released programs rely on that, and they may send many such increments.
+ */
 function warnOfNullAmount(): void {
   if (hasWarned) return;
   hasWarned = true;

@@ -1,14 +1,23 @@
-/** Parses numbers, times, lifetimes of keys and percent-encoded bytes. */
+/**
+ * Parses numbers, times, lifetimes of keys and percent-encoded bytes.
+ *
+ * These are the texts in query parameters and JSON fields. The parsers accept the spellings that common languages and
+ * tools produce, such as `5.0` for 5 or `PT30S` for 30 seconds. A `parse…` function returns undefined for invalid text,
+ * and its caller words the error.
+ */
 
 import { encodeText } from "../bytes/records.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../kv/key-text.ts";
 
-/** Throws an error about the named value. `rule` completes the sentence, followed by the names in `named`. */
+/**
+ * Throws a validation error. Its message is `name`, then `rule`, such as "must be a string", and then the names in
+ * `named`.
+ */
 export type Refuse = (name: string, rule: string, named?: readonly string[]) => never;
 
-/** Also with a point before zeros, or an exponent. In a query, a plus arrives as a space. */
+/** Matches a number with an optional fraction and exponent. In a query, a plus arrives as a space. */
 const numeral = /^([+-]?)(\d{1,40})(?:\.(\d{1,40}))?(?:e[+ ]?(\d{1,2}))?$/i;
 
 /** A whole number, also if it is spelled as `+5`, `05`, `5.0` or `1e3`. Undefined if it is invalid. */

@@ -1,4 +1,18 @@
-/** Reads the commands of a stream from JSON lines, and writes their answers. */
+/**
+ * Reads the commands of a stream from JSON lines, and writes their answers.
+ *
+ * A client opens a WebSocket with `GET /stream`, and sends messages with one operation per line, without waiting for
+ * the results. This code runs at the leader, which creates a `StreamReader` for each connection and a `MessageCommands`
+ * for each message. `start` proposes the writes of a message, and `answer` later returns one result per line.
+ *
+ * The commands must appear to run in the order in which they were sent. The log orders the writes, but reads do not go
+ * through it. Suppose that a client sends `put a=1`, `get a`, `put a=2`. Both puts may be applied before the read runs.
+ * So the read is served from the history, at a revision after the first put and before the second.
+ *
+ * With a session, the ids of the commands are idempotency keys, and a client that reconnects sends its unanswered
+ * commands again. A repeated read must not see the writes that followed it. So in a session, a read with an id also
+ * gets a log entry, whose remembered result "pins" the revision to read.
+ */
 
 import { type Access, quotaBytesOf, rateOf } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
@@ -32,12 +46,20 @@ import { lineJson } from "./operation-results.ts";
 import { operationsIn, readLine } from "./operations.ts";
 import { jsonWithin } from "./respond.ts";
 
-/** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
+/**
+ * The most characters in the response to one message. JSON can be six times as long as the text in it, and an isolate
+ * has several copies of a WebSocket message.
+ */
 const maxAnswerLength = 24 * 1024 * 1024;
-/** With one such character, each character of an answer takes two bytes, in its lines and again when they are joined. */
+/**
+ * V8 stores a string with one byte per character, unless it has one of these, which makes it two. A response is in
+ * memory twice, as lines and joined, so each of its characters takes `narrowBytes` or `wideBytes`.
+ */
 const wideCharacter = /[\u0100-\uffff]/;
 const [narrowBytes, wideBytes] = [2, 4];
-/** What an answer may take beyond the budget, for the moment in which it is sent. */
+/**
+ * How far a response may exceed the free part of the isolate's memory budget. It exists only for the moment of sending.
+ */
 const unbudgetedBytes = 32 * 1024 * 1024;
 
 /** The memory of a line until its answer, and of each of its operations, however short their JSON is. */
@@ -45,7 +67,7 @@ const [lineBytes, operationBytes] = [1024, 256];
 
 type Refused = Extract<CallOutcome, { readonly done: false }>;
 
-/** Returned with the answer as the client sent it. */
+/** The id that the client has given a line. The result of the line repeats it. */
 type Id = string | number | undefined;
 
 interface Command extends TxnLine {
@@ -57,7 +79,9 @@ interface InvalidCommand {
   readonly kind: "mistake";
   readonly id: Id;
   readonly error: ApiError;
-  /** True for a write that a repetition may get through. */
+  /**
+   * True for a write that was refused for a temporary reason, such as the token's rate, so that a retry may succeed.
+   */
   readonly mayPass?: boolean;
 }
 
@@ -69,9 +93,12 @@ type Written = CommandResult | ApiError;
 /** A line as it is proposed. */
 interface Step {
   readonly line: Line;
-  /** For a write, and for a read of a session: the remembered result of that command has the revision to read. */
+  /**
+   * The encoded command for the log. A write has one, and so has a read in a session, whose remembered result gives the
+   * revision to read.
+   */
   readonly command?: Uint8Array;
-  /** Whether that result may be the one of an earlier attempt of the same read. */
+  /** Whether this read may be a repetition, so that the result of `command` may be that of its first attempt. */
   readonly isPinned?: boolean;
 }
 
@@ -82,14 +109,20 @@ interface Settled extends Step {
   readonly lost?: StreamedAnswers["lost"];
 }
 
+/** The state that the messages of one connection share, so that their commands take effect in order. */
 class StreamOrder {
-  /** The latest revision that an answered command has seen or written. */
+  /** The latest revision that an answered command has seen or written. No later read may see an earlier one. */
   revision = 0;
   /** The messages whose commands are proposed and not answered yet, in their order. The first one is being answered. */
   readonly open: { readonly settled: Promise<readonly Settled[]>; readonly hasWrites: boolean }[] = [];
-  /** One for each write that the node has refused before the log could decide it; see `cancellationOf`. */
+  /**
+   * For each write that the node has refused without proposing it, a command that uses up its idempotency key and has
+   * no effect. `proceed` returns them. See `cancellationOf`.
+   */
   private readonly cancellations: Uint8Array[] = [];
-  /** Whether a command has neither a result nor a final refusal. No later one may be proposed. */
+  /**
+   * Whether the outcome of a command is unknown, or a cancellation was refused. No later command may be proposed then.
+   */
   isLost = false;
   /**
    * The ids of the reads so far, while a command may still be the repetition of one from an earlier connection. A client repeats
@@ -118,8 +151,11 @@ class StreamOrder {
   }
 
   /**
-   * Resumes a stream that a refusal has stopped, so that its client can free space. Returns what must be proposed first: the
-   * answer with the refusal may be lost, and a repetition would then put the refused writes behind the next ones.
+   * Lets the stream propose commands again after the node has refused one. Without this, the client of a full store
+   * could not send the deletion that frees space.
+   *
+   * Returns the cancellations, which must be proposed first. The response with the refusal may be lost, and the client
+   * would then repeat the refused writes, which would take effect after later ones.
    */
   async proceed(node: StreamNode): Promise<readonly Uint8Array[]> {
     if (!node.isStopped) return [];
@@ -202,8 +238,10 @@ export class StreamReader implements MessageReader {
   }
 
   /**
-   * Refuses all further writes after one that a repetition may get through, and ends the connection at the next message. The
-   * next one begins with what the client repeats. To cancel the write instead would cost the entry that a rate is to prevent.
+   * Refuses all further writes after a temporary refusal, and ends the connection at the next message. Otherwise a
+   * retry of the refused write could take effect after them. The next connection begins with the commands that the
+   * client repeats. The write could be cancelled instead, but that costs a log entry, which is what a rate limit is
+   * meant to prevent.
    */
   stop(refusal: ApiError): void {
     this.refusal ??= refusal;
@@ -226,7 +264,10 @@ class MessageCommands implements StreamedCommands {
   private readonly lines: readonly Line[];
   private readonly stream: StreamReader;
   private node: StreamNode | null = null;
-  /** Until every member knows lines, the store remembers writes with an effect only. */
+  /**
+   * Whether commands are marked with `isLine`, so that the store remembers them even if they have no effect. That needs
+   * a session, and the support of every member.
+   */
   private areLines = false;
   private settled: Promise<readonly Settled[]> = Promise.resolve([]);
   /** See `confirmedRevision`. Null until a read needs it. */
@@ -343,7 +384,7 @@ class MessageCommands implements StreamedCommands {
     }
   }
 
-  /** Call it for one step after the other. */
+  /** Refuses a write that follows a temporarily refused one. Call it for the steps in their order. */
   private keepOrder(step: Step): Step {
     const { line } = step;
     const { stream } = this;
@@ -386,8 +427,9 @@ class MessageCommands implements StreamedCommands {
   }
 
   /**
-   * Each read sees the writes before it, and none of the stream's after it. Both the confirmed revision and the one before a
-   * later write include all that was committed when the read arrived, so the earlier of them does.
+   * Runs the reads of a message. Each one must see all writes that were committed when it arrived, and none that follow
+   * it in the stream. The confirmed revision includes the former. So does the revision just before the stream's next
+   * write, so the read uses the earlier of the two.
    */
   private async read(reads: readonly Read[], steps: readonly Settled[]): Promise<[number, Written][]> {
     const { node } = this;
@@ -494,7 +536,9 @@ function errorOf(refused: Refused): ApiError {
   return new ApiError(code, message, { ambiguous: refused.ambiguous });
 }
 
-/** A write has taken effect all the same. */
+/**
+ * The error in place of a result that is too long. It is ambiguous for a write, which has taken effect all the same.
+ */
 function tooLong({ kind }: Line): ApiError {
   const message = "The response to this message would be too long, because JSON escapes many of its characters.";
   return new ApiError("answer_too_large", message, { ambiguous: kind === "write" });

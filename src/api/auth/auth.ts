@@ -1,4 +1,16 @@
-/** Determines what the sender of a request may do. */
+/**
+ * Determines what the sender of a request may do.
+ *
+ * The HTTP API and etcd's API call `Authorizer.authorize` before a request reaches its route. A caller has one of three
+ * credentials:
+ *
+ * - The secret `API_TOKEN`. Its holder is the "first admin", and may do everything.
+ * - A token that an admin has created, whose rights are stored in the system group.
+ * - A JSON Web Token, whose rights follow from the rules in `RAFT_JWT` (`jwt.ts`).
+ *
+ * The result is an `Access` with the caller's rights, or undefined for all rights. A server without `API_TOKEN` refuses
+ * all requests, unless it is "open": `RAFT_OPEN=loopback` admits requests from the same machine, for development.
+ */
 
 import type { Access } from "../../cluster/access/access.ts";
 import { logAccess } from "../../cluster/base/log.ts";
@@ -17,10 +29,10 @@ import { parseDurationMs } from "../parse.ts";
 import { unauthorized } from "./caller.ts";
 import { authorizeJwt } from "./jwt.ts";
 
-/** Create one per isolate, because it remembers tokens. */
+/** Checks credentials. Create one per isolate, because it caches the tokens that it has looked up. */
 export class Authorizer {
   readonly tokens: TokenDirectory;
-  /** Only etcd's API knows users. */
+  /** The accounts with a name and a password, which exist only in etcd's API. */
   readonly users: UserDirectory;
   private readonly cluster: ClusterClient;
 
@@ -49,6 +61,8 @@ export class Authorizer {
     }
     const token = given === undefined || !hasStore(env) ? undefined : readToken(given);
     if (token !== undefined) {
+      // The request will need the leader of the default group, so the search for it runs during the lookup of the
+      // token.
       if (mayWriteDefaultGroup(request)) this.cluster.searchEarly(env, keepAlive);
       return await this.tokens.authorize(token, lookupFor(request, env, keepAlive));
     }
@@ -78,7 +92,10 @@ function mayWriteDefaultGroup(request: Request): boolean {
   return request.method !== "GET" && request.method !== "HEAD" && defaultStore.test(rawPath(request));
 }
 
-/** For a request that has just arrived. Its route refuses a malformed timeout later. */
+/**
+ * Returns the context for looking up the token of a request, with the request's `timeout`. The parameters are not
+ * validated yet, so a malformed timeout counts as the default here. The route refuses it later.
+ */
 export function lookupFor({ url }: Request, env: Env, keepAlive?: KeepAlive): LookupContext {
   const given = url.includes("timeout=") ? new URL(url).searchParams.get("timeout") : null;
   const timeoutMs = Math.min(parseDurationMs(given ?? "") ?? defaultTimeoutMs, maxTimeoutMs);
@@ -129,9 +146,12 @@ export function isFromFirstAdmin(request: Request, env: Env): boolean {
 }
 
 /**
- * Whether requests are accepted without a token. With DNS rebinding, a web page makes its own name resolve to this
- * machine, but the browser still sends that name: so the host must be a loopback name. To be on this machine is a credential
- * that a browser gives to every page: so the page must be the server's own, or a listed one.
+ * Whether this request is accepted without a token, which needs `RAFT_OPEN=loopback`.
+ *
+ * A request from this machine can still come from a hostile page in the developer's browser, in two ways. With DNS
+ * rebinding, the page makes its own name resolve to this machine. The browser still sends that name, so the host must
+ * be a loopback name. The page can also call `localhost` directly. So its origin must be the server's own, or one that
+ * `RAFT_ACCESS.origins` lists.
  */
 export function isOpen(request: Request, env: Env): boolean {
   if (env.RAFT_OPEN !== "loopback" || !loopback.test(request.url)) return false;
@@ -178,5 +198,8 @@ function isListedOrigin(origin: string | null, env: Env): boolean {
   return origin !== null && accessSettingsOf(env).origins.includes(origin);
 }
 
-/** `none` is an address that the user has entered. */
+/**
+ * The values of `Sec-Fetch-Site` that rule out a page of another origin. `none` means that the user has entered the
+ * address.
+ */
 const ownSites: ReadonlySet<string> = new Set(["same-origin", "none"]);

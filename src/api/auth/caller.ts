@@ -1,4 +1,10 @@
-/** Records the caller of a request and its actions, for its route, its error and the audit log. */
+/**
+ * Records the caller of a request and its actions, for its route, its error and the audit log.
+ *
+ * The middleware in `base-app.ts` authorizes a request once, and stores the caller's rights here with `setCaller`.
+ * Routes and the error handler get them with `callerOf`. The module also decides which requests count as
+ * administration, and writes their lines of the audit log.
+ */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
@@ -8,7 +14,7 @@ import { SentWrites } from "../../cluster/client/sent-writes.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { memoryOf } from "../body/request-memory.ts";
 
-/** Undefined for a caller that may do everything. */
+/** The rights of each authorized request. The value is undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
 /** Every authenticated request passes here. During maintenance, only the holder of `API_TOKEN` passes freely. */
@@ -16,16 +22,22 @@ export function setCaller(request: Request, env: Env, access: Access | undefined
   if (access !== undefined) refuseRequestInMaintenance(env, request);
   callers.set(request, access);
   if (access !== undefined) memoryOf(request).caller = access;
-  // Other callers are refused the system group, and that is logged.
+  // A caller with limited rights is refused access to the system group, and that refusal is logged elsewhere.
   if (access === undefined && request.url.includes(systemPath)) logSystemWrite(request);
 }
 
 const systemPath = `/v1/groups/${systemGroup}/`;
-/** The resources of both APIs that write keys without counting as administration. A match contains no key. */
+/**
+ * Matches the paths of the HTTP API and of etcd's API that write keys, and that `isAdministration` does not log. The
+ * match ends before any key in the path, so it is safe to log.
+ */
 const writingKeys =
   /^(?:kv|txn|batch|stream|leases|locks|elections|limits|v3\w*\/(?:kv\/(?:put|deleterange|txn|lease)|lease|lock|election))(?=\/|$)/;
 
-/** The keys of the system group are tokens and users. The commands of a stream pass no route, so its opening is logged. */
+/**
+ * Logs a direct write to the system group, whose keys are the records of tokens and users. The commands on a stream
+ * pass no route, so the opening of the stream is logged instead.
+ */
 function logSystemWrite({ method, url }: Request): void {
   const { pathname } = new URL(url);
   const resource = pathname.startsWith(systemPath)
@@ -66,7 +78,7 @@ export function unauthorized(message = "This API requires the header Authorizati
 
 /** The resources whose changes are everyday work, or have log lines of their own. A change of any other is logged. */
 const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|limits|tokens)(?:\/|$)|^sessions$/;
-/** Parameters that never hold a key. */
+/** The query parameters that the audit log may show, because they never contain a key. */
 const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run", "backup"];
 
 /** @param rest the path after the group's */

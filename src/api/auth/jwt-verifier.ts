@@ -22,7 +22,9 @@ export interface JwtProvider {
   readonly audienceClaim: string;
 }
 
-/** Signatures with a public key. With a shared secret, any reader of the settings could sign. */
+/**
+ * Only algorithms with a public key are accepted. With a shared secret, any reader of the settings could sign a token.
+ */
 const families = ["RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`));
 const algorithms = [...families, "EdDSA", "Ed25519"];
 const keysTimeoutMs = 3000;
@@ -30,7 +32,10 @@ const keysTimeoutMs = 3000;
 const keysPauseMs = 5000;
 const clockToleranceSeconds = 5;
 
-/** The errors of the token besides those of its claims. All others are of the provider, or of the way to it. */
+/**
+ * The errors of `jose` that mean an invalid token, apart from failed checks of claims. Any other error is a failure of
+ * the provider or of the network, and is not the caller's fault.
+ */
 const errorsOfTokens = [
   errors.JWTInvalid,
   errors.JWSInvalid,
@@ -40,7 +45,10 @@ const errorsOfTokens = [
   errors.JWKSNoMatchingKey,
 ];
 
-/** The result returns the claims of a token. It throws `unauthorized` if that is invalid, and `unavailable` if the keys can't be read. */
+/**
+ * Returns a function that verifies a token and returns its claims. That function throws `unauthorized` if the token is
+ * invalid, and `unavailable` if the provider's keys can't be read.
+ */
 export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<JWTPayload> {
   const { jwks, issuer, audience, audienceClaim } = provider;
   const keys = createRemoteJWKSet(jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
@@ -49,7 +57,8 @@ export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<
     const { payload: claims } = await jwtVerify(jwt, keys, options)
       .catch((error: unknown) => verifyWithEach(jwt, options, error))
       .catch(refuseUnverified);
-    // It goes into the scope of the caller's idempotency keys. Some providers send a number or null.
+    // The subject becomes part of the scope of the caller's idempotency keys, so it must not be an object or a list.
+    // Some providers send a number or null, which is accepted.
     if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
     const given = [claims[audienceClaim]].flat();
     if (audience.some((one) => given.includes(one))) return claims;
@@ -81,7 +90,9 @@ function refuseUnverified(error: unknown): never {
   throw new ApiError("unavailable", "The keys of the identity provider can't be read.");
 }
 
-/** The signature was valid, so the provider has written the value. */
+/**
+ * Logs a refused claim, and returns the error. The signature was valid, so the logged value comes from the provider.
+ */
 function refused(claim: string, check: string, value: unknown): ApiError {
   logAccess({ event: "unauthorized", reason: "invalid_jwt", claim, check, value: JSON.stringify(value ?? null) });
   const state = check === "missing" ? "is missing" : "is refused";

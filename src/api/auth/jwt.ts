@@ -1,4 +1,11 @@
-/** Authorizes callers by JSON Web Tokens of an identity provider, such as Cloudflare Access. */
+/**
+ * Authorizes callers by JSON Web Tokens of an identity provider, such as Cloudflare Access.
+ *
+ * `Authorizer` in `auth.ts` calls `authorizeJwt` if a request has such a token and the deployment has the setting
+ * `RAFT_JWT`. The token identifies its holder, but grants no rights in this store by itself. So the setting has a list
+ * of rules, such as "if the claim `groups` contains `ops`, the role is `admin`". `jwt-verifier.ts` checks the
+ * signature. This module finds the first rule that matches, and derives a name for the holder.
+ */
 
 import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, noRights } from "../../cluster/access/access.ts";
@@ -17,7 +24,7 @@ interface JwtSettings extends JwtProvider {
 }
 
 interface Rule {
-  /** Undefined: each token that is valid. */
+  /** The name of the claim to test. If it is undefined, the rule matches every valid token. */
   readonly claim: string | undefined;
   /** The value of the claim, or one value in its list. */
   readonly value: unknown;
@@ -25,15 +32,24 @@ interface Rule {
 }
 
 const settingNames = ["jwks", "issuer", "audience", "audienceClaim", "rules"];
-/** `name` is only a label: the token names its holder, and has its own expiry. */
+/**
+ * The fields of a rule. `name` is only a label, because the holder's name comes from the token. A rule has no expiry
+ * either, because the token has its own.
+ */
 const ruleNames = ["claim", "value", "name", "role", "groups", "prefixes", "quotas"];
 
-/** Some providers give a token that never expires the greatest number that they have. */
+/**
+ * The latest expiry that a caller can have. For a token that never expires, some providers set `exp` to their greatest
+ * number.
+ */
 const lastDateMs = Date.UTC(9999, 11, 31);
 
 const encoder = new TextEncoder();
 
-/** By the value of `RAFT_JWT`, with the provider's keys. An isolate receives the same object with each request. */
+/**
+ * Caches an authorizer, and with it the provider's public keys, for each value of `RAFT_JWT`. The value can be the key
+ * of the map, because an isolate receives the same object with each request.
+ */
 const authorizers = new WeakMap<object, Promise<(jwt: string) => Promise<Access>>>();
 
 /**
@@ -56,13 +72,15 @@ async function createAuthorizer({ rules, ...provider }: JwtSettings): Promise<(j
 
 async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Access> {
   const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
-  // Leases and sessions belong to the name, and idempotency keys to the subject. So two holders must share neither.
+  // The store assigns leases and sessions to the caller's name, and idempotency keys to the subject in `scope`. Two
+  // holders must therefore never get the same name or the same scope, even if their tokens have no usual claim for it.
   const name = nameClaims.map((claim) => textOf(claimAt(claims, claim))).find(Boolean) ?? (await nameByClaims(claims));
   const rights = rule?.rights ?? noRights;
   const access = accessTo({
     ...rights,
     prefixes: rights.prefixes.map((prefix) => encoder.encode(prefix)),
-    // The store has the author in UTF-8, and leases and sessions belong to that name.
+    // The store saves the name in UTF-8, which has no lone surrogates. The saved name must equal this one, because
+    // leases and sessions belong to it.
     name: (await shortened(name)).toWellFormed(),
     expiresAtMs: Math.min(Math.floor((claims.exp ?? 0) * 1000), lastDateMs),
     scope: `${claims.iss ?? ""} ${textOf(claims["sub"]) ?? name}`,
@@ -83,7 +101,7 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
   throw forbidden(access, `use this deployment: no rule of RAFT_JWT matches you (${states.join(", ")})`);
 }
 
-/** Throws `misconfigured`, and names the mistake. */
+/** Validates `RAFT_JWT`. Throws `misconfigured` with a message that says what is invalid. */
 export function readJwtSettings(fields: Readonly<Record<string, unknown>>): JwtSettings {
   const { jwks, issuer, audience, audienceClaim = "aud", rules } = fields;
   const unknown = Object.keys(fields).find((name) => !settingNames.includes(name));
@@ -154,7 +172,9 @@ function unverifiedIn(claims: Claims, outer: readonly Claims[] = []): readonly s
 
 /** The claims that name a person or a service, the best first. */
 const nameClaims = ["email", "common_name", "sub"] as const;
-/** These differ between the tokens of one holder. */
+/**
+ * The claims that differ between the tokens of one holder. `nameByClaims` leaves them out, so that the name is stable.
+ */
 const issuanceClaims: ReadonlySet<string> = new Set([
   "exp",
   "nbf",
@@ -174,14 +194,20 @@ function textOf(claim: unknown): string | undefined {
   return typeof claim === "string" && claim !== "" ? claim : undefined;
 }
 
-/** Long subjects, such as those of CI jobs, often differ only at the end. */
+/**
+ * Cuts a name to the length of an author, and ends it with a digest of the whole name. Long subjects, such as those of
+ * CI jobs, often differ only at the end.
+ */
 async function shortened(name: string): Promise<string> {
   if (name.length <= maxAuthorLength) return name;
   const end = `-${(await digestOf(name)).slice(0, digestDigits)}`;
   return name.slice(0, maxAuthorLength - end.length) + end;
 }
 
-/** A provider may name the holder in any claim, such as `client_id` or `uid`. */
+/**
+ * Derives a name for a token without any of the `nameClaims`. A provider may identify the holder in any other claim,
+ * such as `client_id` or `uid`, so the name is a digest of all lasting claims.
+ */
 async function nameByClaims(claims: Claims): Promise<string> {
   const lasting = Object.keys(claims).filter((claim) => !issuanceClaims.has(claim));
   const digest = await digestOf(JSON.stringify(lasting.toSorted().map((claim) => [claim, claims[claim]])));

@@ -1,4 +1,9 @@
-/** Reads and shows the rights of a token in JSON. */
+/**
+ * Reads and shows the rights of a token in JSON.
+ *
+ * The routes of `/v1/tokens` use it for their bodies and responses, and `jwt.ts` for the rights in a rule of
+ * `RAFT_JWT`. Rights are a role, the groups and key prefixes that the token may use, an expiry and quotas.
+ */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
 import { firstAdminName } from "../../cluster/base/log.ts";
@@ -11,7 +16,10 @@ import { lifetimeOf } from "../parse.ts";
 
 export type Rights = Pick<TokenRecord, "name" | "role" | "groups" | "prefixes" | "expiresAtMs" | "quotas">;
 
-/** With the prefixes of locks and elections, they travel with each write. */
+/**
+ * The most prefixes of one token. The limit is low because they are sent with each write, together with the prefixes of
+ * the matching locks and elections.
+ */
 const maxPrefixes = 16;
 const maxGroups = 100;
 export const unlimited = { groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas } as const;
@@ -56,7 +64,7 @@ function changed(before: Rights, fields: Fields): Rights {
   return rights;
 }
 
-/** A list that is empty by mistake must not mean "all". */
+/** Reads a list of groups or prefixes. Refuses an empty one, which may be an accident and must not mean "all". */
 function textsIn(
   fields: Fields,
   name: string,

@@ -1,4 +1,11 @@
-/** Reads the text of request bodies, whole or while it arrives, however it is compressed and encoded. */
+/**
+ * Reads the text of request bodies, whole or while it arrives, however it is compressed and encoded.
+ *
+ * JSON bodies and batches are read whole with `readText`. Imports and the files of backups can be larger than the
+ * memory, so they are read in chunks with `decodedChunks`. Clients often declare a compression or a character set that
+ * they do not use, so the first bytes of the body take precedence over its headers. The memory for the text is reserved
+ * from the isolate's budget (`request-memory.ts`).
+ */
 
 import { concatenate } from "../../bytes/records.ts";
 import { type Unicode, unicodeOf } from "../../bytes/unicode.ts";
@@ -10,17 +17,24 @@ import { countMarks, objectBytes } from "../../bytes/json-limits.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { lineAt } from "../../support/json-error.ts";
 
-/** Not UTF-16 and the like, because the bytes themselves show these. */
+/**
+ * Finds the character set in a `Content-Type`. It ignores UTF-16 and UTF-32, because those are detected from the bytes.
+ */
 const charset = /;\s*charset\s*=\s*"?(?!utf-?(?:16|32))([^\s";]+)/i;
-/** HTTP libraries declare these by themselves, whatever the program sends. */
+/**
+ * HTTP libraries declare these character sets by default, whatever the program sends. So UTF-8 is tried before them.
+ */
 const habitual = /^(?:utf-?8|iso-8859-1|latin-?1|(?:us-)?ascii)$/i;
 
-/** Some clients name a character set here. */
+/** The values of `Content-Encoding` that mean no compression. Some clients put a character set into that header. */
 const notCompressions = /^(?:identity|utf-?8|(?:us-)?ascii|iso-8859-1|)$/;
 /** The first bytes of JSON, with byte order marks. Compressed JSON never begins with these. */
 const startOfText = /^[{["\s\0\xef\xfe\xff]/;
 
-/** Each key and value becomes an array of bytes, which takes this much when empty. That matters only for short bodies. */
+/**
+ * Each key and value in a body becomes a `Uint8Array`, which takes `entryBytes` even if it is empty. Their number is
+ * estimated from the commas. The overhead matters only for short bodies, so the count stops at `maxCountedEntries`.
+ */
 const [entryBytes, maxCountedEntries] = [200, 256];
 
 /**

@@ -1,4 +1,11 @@
-/** Reads the bodies of requests up to a limit. */
+/**
+ * Reads the bodies of requests up to a limit.
+ *
+ * The routes call `readBody` for a value, and `body-text.ts` builds on it for JSON. All requests of an isolate share
+ * 128 MB, so a limit for each body is not enough: every body also reserves its memory from a common budget
+ * (`request-memory.ts`), and may have to wait for it. A body is "short" up to `smallBytes`, which is 16 KiB. Short
+ * bodies have a part of the budget to themselves, so they never wait behind long ones.
+ */
 
 import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -18,7 +25,10 @@ const valueLimit: BodyLimit = {
   message: `A value must be at most ${maxValueBytes} bytes long. ${largeValueAdvice}`,
 };
 
-/** The buffers of a streamed body before it counts as a long one. */
+/**
+ * The size of the buffers that a body needs while it is read as a stream, until it proves to be long and reserves its
+ * own memory. It depends on whether the request has a `Content-Length`.
+ */
 const startBytes = { withLength: 3 * smallBytes, withoutLength: 1.5 * smallBytes } as const;
 
 export const endedEarly = "The body ended early or could not be read.";
@@ -95,7 +105,8 @@ export function readStream(
 }
 
 /**
- * Joins chunks, up to a limit. Takes memory only when the first bytes have arrived, so a client cannot hold any by a header alone.
+ * Joins chunks, up to a limit. It reserves memory only after the first bytes have arrived, so that a client can't
+ * occupy memory by sending only a `Content-Length`.
  *
  * @param declaredBytes the length, if it is known
  */
@@ -110,7 +121,7 @@ export async function gather(
   const refuse = async (error: unknown): Promise<never> => {
     memory?.releaseBody();
     buffer = new Uint8Array(0);
-    // See `discardBody`.
+    // Reads the rest, so that a client that is still sending receives the error. See `discardBody`.
     if (declaredBytes !== undefined) for await (const _ of chunks);
     throw error;
   };
@@ -140,7 +151,8 @@ export async function* chunksOf(
 ): AsyncGenerator<Uint8Array, void> {
   try {
     for (;;) {
-      // The buffer grows only for a body that counts, and not for one that waits or was refused.
+      // The reader may enlarge its buffer only while the body has reserved memory, and not while it waits or after a
+      // refusal.
       const next = reader.read(memory?.holdsBody === false ? 0 : undefined).catch((error: unknown) => {
         if (error instanceof ApiError) throw error;
         return unreadable(cause);

@@ -1,4 +1,11 @@
-/** Decompresses or compresses a body no faster than its reader takes the result. */
+/**
+ * Decompresses or compresses a body no faster than its reader takes the result.
+ *
+ * A small gzip body can expand to more than the memory of the isolate. The platform's `DecompressionStream` would
+ * expand all of it at once, before any limit is checked. So `decompress` writes the input in small slices, and writes
+ * the next slice only when the output of the last one has been read. `body-text.ts` uses it for request bodies, and the
+ * route of exports uses `compress`.
+ */
 
 import { unreadable } from "./body.ts";
 import { chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
@@ -11,7 +18,10 @@ const damaged = "The compressed body ended early, or is damaged. It must be one 
 /** Deflate expands by at most this factor, so one slice gives at most 2 MiB. */
 const maxExpansion = 1032;
 const sliceBytes = 2048;
-/** A timer costs more than a slice does, but other requests need their turn. */
+/**
+ * After this many slices, the loop waits for a timer so that other requests can run. A timer takes longer than a slice,
+ * so it does not wait after each one.
+ */
 const slicesPerPause = 32;
 
 /**
@@ -82,7 +92,10 @@ async function* slicesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array
   }
 }
 
-/** Whether a read settles before the stream has taken a slice, and all due events have run unless it is known to be empty. */
+/**
+ * Whether the stream has more output for the last write. It has if the pending read settles before the write does, or
+ * within two timers after it. With `isEmpty`, the caller knows that the stream is drained, and the timers are skipped.
+ */
 async function settlesFirst(read: Promise<unknown>, written: Promise<unknown>, isEmpty: boolean): Promise<boolean> {
   const settled = read.then(() => true);
   if (await Promise.race([settled, written.then(() => false)])) return true;

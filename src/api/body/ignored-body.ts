@@ -1,4 +1,10 @@
-/** Notices parameters that a request has in its body, where they have no effect. */
+/**
+ * Notices parameters that a request has in its body, where they have no effect.
+ *
+ * A caller may send `DELETE /kv?prefix=a` with the body `{"dry_run": true}`. The route reads only the query, so it
+ * would really delete the keys. `ignoringBody` refuses such a request, and adds a warning to the response for any other
+ * body. `misplacedParameters` gives a similar warning for locks and elections, whose body is stored as a value.
+ */
 
 import { ApiError } from "../../cluster/base/errors.ts";
 import { readBody } from "./body.ts";

@@ -1,4 +1,10 @@
-/** Reads fields of JSON objects from clients, with errors that name the invalid field. */
+/**
+ * Reads fields of JSON objects from clients, with errors that name the invalid field.
+ *
+ * The routes wrap a parsed object in `Fields` with the names that it may have, and then read each field with its type,
+ * as in `fields.number("limit")`. An invalid field throws `invalid_body` with its path, such as `then[0].put.key`. The
+ * binding `Raft` checks its RPC arguments with the same class, and the reader of dumps checks its lines with it.
+ */
 
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { parseExactJson } from "../../bytes/exact-json.ts";
@@ -12,19 +18,25 @@ import { parseCount, parseInt64 } from "../parse.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** A command has less than 2 MB, and JSON may escape a byte as six characters. */
+/**
+ * The limit of a JSON body. It is above that of a command, under 2 MB, because JSON may escape a byte as six
+ * characters.
+ */
 export const maxJsonBytes = 4 * 1024 * 1024;
 
 const maxShownLength = 64;
 /** Far more than any name, cursor or duration has. */
 const maxTextLength = 65_536;
 
-/** They have no UTF-8 encoding: the store would hold another text. Python has them in the names of some files. */
+/**
+ * The rule that an error states for text with lone surrogates. They have no UTF-8 encoding, so the store would save a
+ * different text. Python produces them for the names of some files.
+ */
 export const noSurrogates = "must be valid Unicode, without lone surrogates such as \\udcff";
 
 /** The words of an error about fields. The binding shares the readers of the REST API, but its callers use other names. */
 export interface Wording {
-  /** The outermost object, at the start of a sentence. */
+  /** What an error message calls the outermost object at its start, such as "The body". */
   readonly whole: string;
   readonly object: string;
   /** The caller's name for a field or a choice of the REST API. */
@@ -45,7 +57,7 @@ export class Fields {
     this.wording = wording;
     this.path = path;
     this.known = known;
-    // Each byte of an array would count as a field.
+    // A typed array is an object too, and each of its bytes would count as a field.
     if (!isObject(value) || ArrayBuffer.isView(value)) this.refuseAll(`must be ${wording.object}`);
     this.given = value;
     const unknown = Object.keys(value).find((name) => !known.includes(name));

@@ -1,4 +1,17 @@
-/** Accounts for the memory of one request in the Worker, from its body to the end of its response. */
+/**
+ * Accounts for the memory of one request in the Worker, from its body to the end of its response.
+ *
+ * All requests and nodes of an isolate share its 128 MB, and a few dozen large uploads or slow downloads could fill
+ * that. So they take their memory from one budget (`support/memory.ts`, docs/internals/memory.md), in two forms:
+ *
+ * - A slot counts a request among the open ones. It is granted or refused at once.
+ * - A share reserves bytes from the pool of one use, such as `bodies` or `responses`. A request may wait for it.
+ *
+ * `RequestMemory` owns the slot and the shares of one request: for its body, for the "answer" that a node has returned,
+ * and for the response that is built from it. Code gets it with `memoryOf`, and the middleware in `base-app.ts` passes
+ * each response through `withMemory`, which releases everything once the client has read it. A client that sends or
+ * reads too slowly is cut off if other requests are waiting for its memory.
+ */
 
 import { type Access, enterAs } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -18,14 +31,20 @@ import type { Slot } from "../../support/slots.ts";
 /** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
 export const bodyCopies = 4;
 
-/** While other requests wait for memory, a client may fall behind this rate by this much time. */
+/**
+ * The minimum rate of an upload or a download, 64 kB/s. While other requests wait for memory, a client is cut off when
+ * it is more than `maxLagMs` behind that rate.
+ */
 export const minBytesPerMs = 64;
 export const maxLagMs = 4000;
 
-/** A body that counts as no more than this adds little to its request. */
+/** A body whose copies take no more than this needs no share, because it adds little to the slot of its request. */
 export const freeBodyBytes = 4096;
 
-/** Larger requests leave this much of the slots, so that a crowd of them does not stop reads and writes of single keys. */
+/**
+ * A request that needs more than the minimum is admitted only if this much remains for other slots. Otherwise many such
+ * requests could shut out the reads and writes of single keys.
+ */
 const leftForLightBytes = 200 * requestBytes;
 
 const memories = new WeakMap<Request, RequestMemory>();
@@ -48,9 +67,12 @@ export function outOfMemory(): ApiError {
 export class RequestMemory implements AnswerHolder {
   /** How long the request may wait for memory. */
   waitMs = 10_000;
-  /** Set it before `enter`, which counts these rights. */
+  /** The caller's rights, which take memory too. Set it before `enter`, which adds their size to the slot. */
   caller: Access | undefined;
-  /** Set it before the body takes memory. The memory of `exports` and `surveys` is for the response, and counts until its end. */
+  /**
+   * The pool that `reserve` takes from. Set it before the first call of that. With `exports` and `surveys`, the memory
+   * is for the response, so it stays reserved until the response ends.
+   */
   use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports" | "surveys"> = "bodies";
   private body: Share | null = null;
   private shortBody: Share | null = null;
@@ -61,13 +83,13 @@ export class RequestMemory implements AnswerHolder {
   private source: Share | null = null;
   private value: Share | null = null;
   private phase: "serving" | "sending" | "ended" = "serving";
-  /** By how much the client is behind the least rate, apart from the present wait. */
+  /** How far the client is behind `minBytesPerMs`, not counting the current `wait`. */
   private lagMs = 0;
-  /** The present wait for the client. */
+  /** Set while the Worker waits for the client to send or read a chunk. `giveUp` fails the upload or the download. */
   private wait: { readonly sinceMs: number; readonly giveUp: () => void } | null = null;
   /** When the client last asked for more of the response. */
   private askedAtMs = 0;
-  /** How long the response has had nothing to send since the last answer, apart from the present pause. */
+  /** How long the response has had nothing to send since the last answer of a node, not counting the current pause. */
   private idleMs = 0;
   private slot: Slot | null = null;
   private bufferSlot: Slot | null = null;
@@ -94,7 +116,10 @@ export class RequestMemory implements AnswerHolder {
     this.slot?.release();
   }
 
-  /** Counts the buffers that `read` has before it takes memory itself. Throws `overloaded` if too many requests are open. */
+  /**
+   * Runs `read` with a slot for the buffers that it needs before it can call `reserve`. Throws `overloaded` if too many
+   * requests are open.
+   */
   async whileArriving<Value>(bufferBytes: number, read: () => Promise<Value>): Promise<Value> {
     if (bodyCopies * bufferBytes <= freeBodyBytes) return await read();
     this.bufferSlot = isolate.memory().requests.enter(bufferBytes, undefined, () => this.checkUpload());
@@ -146,7 +171,10 @@ export class RequestMemory implements AnswerHolder {
     void work.then(release, release);
   }
 
-  /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */
+  /**
+   * Waits for the next part of the body. Throws `overloaded` if the client is too slow while others wait for its
+   * memory.
+   */
   async receive<Chunk extends Uint8Array | ArrayBuffer | undefined>(chunk: Promise<Chunk>): Promise<Chunk> {
     if ((this.body ?? this.slot ?? this.bufferSlot) === null) return await chunk;
     const received = await new Promise<Chunk>((resolve, reject) => {
@@ -265,7 +293,7 @@ export class RequestMemory implements AnswerHolder {
   private kept(share: Share): Share {
     share.keep(() => {
       if (this.wait === null) {
-        // A stream that waits for events has sent that answer.
+        // A stream that has long been waiting for events has already sent the last answer, whose share can be released.
         const isSent = this.phase === "sending" && this.idleMs + Date.now() - this.askedAtMs > maxLagMs;
         if (isSent) this.holdAnswer(undefined);
       } else if (share.isWanted) this.giveUpIfSlow();
@@ -274,7 +302,9 @@ export class RequestMemory implements AnswerHolder {
   }
 }
 
-/** Only the response itself is left of an answer. */
+/**
+ * Shrinks the share of an answer once the response is built. It was reserved for several copies, and only one is left.
+ */
 function dropCopies(share: Share): void {
   share.hold(Math.ceil(share.bytes / answerCopies));
 }

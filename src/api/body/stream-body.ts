@@ -1,4 +1,11 @@
-/** The body of a response that streams messages, which count in the isolate's memory until the client has them. */
+/**
+ * The body of a response that streams messages, which count in the isolate's memory until the client has them.
+ *
+ * Server-sent events (`event-stream.ts`) and the streams of etcd's API write through it. If a client stops reading, its
+ * messages pile up in the Worker. So `send` resolves only when the client has taken the message, and large messages
+ * count in the isolate's memory budget until then. If that memory runs short, a stream whose client lags is ended with
+ * an error.
+ */
 
 import { maxUntakenMs } from "../../protocol/stream.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
@@ -27,7 +34,7 @@ export class StreamBody {
   /** Null after the end. */
   private controller: ReadableStreamDefaultController<Uint8Array> | null = null;
   private readonly messages: Message[] = [];
-  /** When the first of the messages became the first. */
+  /** When the oldest waiting message reached the front of the queue. */
   private sinceMs = 0;
   /** When the stream last received a chunk. */
   private chunkMs = 0;
@@ -114,7 +121,7 @@ export class StreamBody {
 
   private checkClient(): void {
     const lagMs = Date.now() - this.sinceMs - (this.messages[0]?.sentBytes ?? 0) / minBytesPerMs;
-    // The node holds the next messages of this stream, and may be in this isolate.
+    // The node buffers the next messages of this stream in the pool `unread`, and may run in this isolate.
     const isShort = this.share.isWanted || this.budget.load("events") >= 1 || this.budget.load("unread") >= 1;
     if (lagMs <= maxLagMs || !isShort) return;
     this.controller?.error(outOfMemory());

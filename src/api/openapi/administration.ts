@@ -1,4 +1,10 @@
-/** Describes the administration of callers and of backups for the OpenAPI document. */
+/**
+ * Describes the administration of callers and of backups for the OpenAPI document.
+ *
+ * This is data for `document.ts`, written with the helpers of `schema.ts`. It is more than documentation: a route
+ * accepts only the query parameters that are described here, and `auth/token-request.ts` takes the allowed fields of a
+ * token from `rightsFields`.
+ */
 
 import {
   answer,

@@ -1,4 +1,11 @@
-/** Builds the OpenAPI document from the descriptions of the resources. */
+/**
+ * Builds the OpenAPI document from the descriptions of the resources.
+ *
+ * `GET /openapi.json` returns the result of `describeApi`. The other files of this folder each describe some resources,
+ * with only what is particular to them. This module adds what they have in common: servers, path parameters, response
+ * headers, and the errors that follow from an operation's inputs. `routes/resource.ts` reads `operations` to learn
+ * which query parameters a route accepts.
+ */
 
 import { backupDescription, tokensDescription, usageDescription } from "./administration.ts";
 import {

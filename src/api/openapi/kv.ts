@@ -1,4 +1,10 @@
-/** Describes the paths that read, write, copy and watch keys for the OpenAPI document. */
+/**
+ * Describes the paths that read, write, copy and watch keys for the OpenAPI document.
+ *
+ * This is data for `document.ts`, written with the helpers of `schema.ts`. The handlers are in `api/routes/`, and
+ * accept only the query parameters that are described here. In a schema, a field whose name ends with `?` is optional,
+ * and a string refers to another schema.
+ */
 
 import {
   answer,
@@ -74,7 +80,7 @@ const bookmarkHeaders = {
 const writeHeaders = { ...conditionHeaders, ...idempotencyHeaders };
 const written = { 200: answer("Replaced.", "Written"), 201: answer("Created.", "Written") };
 
-/** They exclude each other. */
+/** The parameters that set the lifetime of a key. A request may have at most one of them. */
 const lifetimeDescriptions = {
   ttl: textThat("TTL of the key: `30s`, `5m`, `1h`, or a number of seconds. By default, a put removes the TTL."),
   expires_at: textThat(

@@ -1,4 +1,10 @@
-/** Describes `/txn`, `/batch`, `/stream`, `/compact` and `/sessions` for the OpenAPI document. */
+/**
+ * Describes `/txn`, `/batch`, `/stream`, `/compact` and `/sessions` for the OpenAPI document.
+ *
+ * This is data for `document.ts`, written with the helpers of `schema.ts`. It is more than documentation:
+ * `api/operations.ts` takes the allowed fields of each operation from `operationFields`, and the routes accept only the
+ * query parameters that are described here.
+ */
 
 import {
   answer,

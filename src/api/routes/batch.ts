@@ -1,4 +1,10 @@
-/** `POST /batch` and `GET /stream`: many independent commands, as one JSON object per line. */
+/**
+ * `POST /batch` and `GET /stream`: many independent commands, as one JSON object per line.
+ *
+ * A batch is one request with a line for each operation, and its response has a line for each result. Unlike those of a
+ * transaction, the operations succeed or fail separately. A stream is a WebSocket for such lines. The Worker only opens
+ * it, and the leader reads its messages (`streamed-commands.ts`).
+ */
 
 import { objectBytes } from "../../bytes/json-limits.ts";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
@@ -22,7 +28,7 @@ const maxBodyBytes = 2 * maxBatchBytes;
 /** All operations and compares of a batch are objects in the Worker and at the leader at once, however short their JSON is. */
 export const maxBatchOperations = 200_000;
 const limits = `A batch must have at most ${maxBatchCommands} lines, ${maxBatchOperations} operations and ${maxBodyBytes} bytes.`;
-/** What a line holds until the response, however short it is: its operation, its command and its result. */
+/** The memory that a line takes until the response, however short it is: its operation, its command and its result. */
 const lineBytes = 2048;
 /** Leaves space for the number of the line, which is appended to the batch's key. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;

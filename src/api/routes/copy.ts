@@ -1,4 +1,10 @@
-/** `POST /copy` and `POST /move`: give keys another name, with all that belongs to them. */
+/**
+ * `POST /copy` and `POST /move`: give keys another name, with all that belongs to them.
+ *
+ * A key is copied with its value, content type, metadata and TTL. A prefix can have more keys than one transaction can
+ * write, so each request handles one page, and returns a cursor for the next. This file only reads the request and
+ * builds the response. `nextPage` does the work.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { nextPage } from "../../cluster/copy/copy.ts";
@@ -34,12 +40,18 @@ async function copyKeys({ request, headers, store }: GroupRequest, moves: boolea
   return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision, warning }, position);
 }
 
-/** An answer counts only until the next call to a node, but a copy keeps its page and builds a transaction from it. */
+/**
+ * Reserves memory for one page of a prefix. A node's answer normally counts only until the next call to a node, but a
+ * copy retains its page and builds a transaction from it.
+ */
 export async function reservePage({ isPrefix }: Copy, memory: RequestMemory): Promise<void> {
   if (isPrefix) await memory.reserve(maxPageValueBytes);
 }
 
-/** The binding reads its arguments with it, too. The generation in a cursor keeps its page from a successor. */
+/**
+ * Validates the body of a copy or a move, or the arguments of the binding's methods. A cursor includes the generation
+ * of the group, so that the next page can't be written to a group that has since replaced it under the same name.
+ */
 export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy & { readonly generation?: number } {
   const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"], wording);
   const isPrefix = fields.has("prefix");

@@ -1,4 +1,9 @@
-/** `/v1/deployment`: the health and the metrics of all groups. */
+/**
+ * `/v1/deployment`: the health and the metrics of all groups.
+ *
+ * Both routes run a survey, which collects a health report for each group of the deployment. It does not wake idle
+ * groups: their last reports come from the monitor, a Durable Object that stores them.
+ */
 
 import { forbidden } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
@@ -26,14 +31,20 @@ export const deploymentRoutes = [
   resource("/v1/deployment/metrics", { GET: scrapeAll }),
 ];
 
-/** The calls that have begun, and the monitor, need the rest of the timeout. */
+/**
+ * The survey begins calls to nodes only during this fraction of the timeout. The rest is for the calls that are still
+ * open, and for the monitor.
+ */
 const askingShare = 0.5;
 /** Limits the memory of a scrape. Further nodes have only the metrics of an idle one. */
 const maxDetailedNodes = 600;
-/** The report of a group with the metrics of its nodes. */
+/** The estimated memory for the report of one group, with the metrics of its nodes. */
 const groupBytes = 32 * 1024;
 
-/** A reader of all keys of all groups may see all this in each group. */
+/**
+ * Surveys all groups. The caller must be able to read all keys of all groups, and could then get the same facts from
+ * each group.
+ */
 async function survey(
   { cluster, request, target }: GroupRequest,
   options: Omit<SurveyOptions, "timeoutMs">,
@@ -46,7 +57,8 @@ async function survey(
   }
   const memory = memoryOf(request);
   memory.use = "surveys";
-  // The reports arrive together with their number.
+  // The number of groups is unknown until their reports have arrived. So this reserves the maximum, which `counted`
+  // then reduces.
   await memory.reserve(maxSurveyBytes);
   const counted = (groups: number): Promise<void> => memory.reserve(Math.min(maxSurveyBytes, groups * groupBytes));
   return await surveyGroups(cluster, env, { ...options, counted, timeoutMs: askingShare * timeoutMs });

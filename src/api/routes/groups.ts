@@ -1,4 +1,13 @@
-/** `/groups`: lists, creates, changes and deletes groups. */
+/**
+ * `/groups`: lists, creates, changes and deletes groups.
+ *
+ * Only the names of groups are listed centrally, in the directory, which is a set of keys in the system group. The
+ * nodes and the settings of a group are in its own log. A change therefore takes several steps in different groups, and
+ * can be interrupted after any of them. Repeating the request completes it.
+ *
+ * A name can be used again after its group was deleted. The epoch, which is the second of the creation, distinguishes
+ * the new group from the old one, and the tokens for the old one must not work in the new one.
+ */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
@@ -37,12 +46,14 @@ import { jsonResponse } from "../respond.ts";
 import { plainResource, type Resource, resource } from "./resource.ts";
 
 const maxLimit = 1000;
-/** With the status of each group, which takes a call to a node. */
+/** The largest page with `status=true`, which costs a call to a node for each group. */
 const maxStatusLimit = 100;
-/** The platform queues a request's further calls, and their timeouts would run meanwhile. */
+/**
+ * A request can have six calls open. The platform would queue further calls, and their timeouts would run meanwhile.
+ */
 const concurrentGroups = 6;
 
-/** @param tokens gets the changes that this isolate makes at once */
+/** @param tokens this isolate's cache of tokens. A token that loses a deleted group is dropped from it at once */
 export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
   return [
     plainResource("/v1/groups", {
@@ -71,7 +82,11 @@ async function listGroups({ cluster, target, parameters }: GroupRequest): Promis
   return jsonResponse(200, { groups, cursor }, undefined);
 }
 
-/** Tools expand a name with this, also with a token for only those groups, and while the system group has no majority. */
+/**
+ * Lists the group `name` and its partitions, which is how tools expand a name. Unlike the whole list, this works with a
+ * token for only those groups. It also works while the system group has no majority, because it falls back to a stale
+ * read after half of the timeout.
+ */
 async function listNamed({ c, cluster }: RouteCall): Promise<Response> {
   const parameters = new Parameters(c.req.raw, ["name", "deleted", "timeout"]);
   const caller = callerOf(c.req.raw);
@@ -126,9 +141,9 @@ async function putGroup(
   // Each group begins on these nodes.
   refuseMoves(target.members, nodes);
   if (parameters.firmFlag("partitioned")) await refuseOtherCount(cluster, target);
-  // The body may have taken long.
+  // The upload of the body may have taken long, so the caller's rights are checked again.
   await authorized(target, async (access) => administered({ ...target, access }));
-  // The deletion may have ended early, or 0.2.0 may have made it.
+  // Tokens may still name the deleted group, if its deletion was interrupted or was made by 0.2.0.
   const removal = again ? await removeFromTokens(cluster, tokens, target) : null;
   if (again) await authorized(target, () => Promise.resolve());
   if (removal !== null) {
@@ -136,7 +151,8 @@ async function putGroup(
     await Promise.all([outwaitFormerAccess(cluster, target, removal.lastKey), pause(1000 - (Date.now() % 1000))]);
   }
   const timed = countdown(target);
-  // After a deletion that has come meanwhile, tokens still name the group. This call gets 410, and its repetition removes them.
+  // If the group has been deleted since the check above, tokens still name it, so it must not be created again yet.
+  // This call then gets 410, and a repeated request removes the group from the tokens first.
   if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
   const { status } = await cluster.leaderStatus(timed());
   refuseMoves(status.members, nodes);
@@ -166,7 +182,7 @@ async function removeGroup(
   const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
   const isUnknown = present === null && deleted === null && !(await hasWrites(cluster, target));
   const remaining = await deleteGroup(cluster, target, { epoch, idempotencyKey: idempotencyKeyOf(headers) });
-  // Until then the group's own admin may repeat the call.
+  // While nodes remain, the tokens keep the group, so that its own admin can repeat the request.
   if (remaining.length === 0) await removeFromTokens(cluster, tokens, target);
   if (remaining.length === 0) await closeDeletion(cluster, target);
   const state = remaining.length === 0 ? "deleted" : "deleting";
@@ -176,7 +192,10 @@ async function removeGroup(
 
 const unknownGroup = "No group of this name was in use, so no data was deleted. Check the spelling.";
 
-/** Completes a deletion, which may take the group from the caller's own token. So it is the deployment's own work. */
+/**
+ * Removes a deleted group from all tokens that name it. That may include the caller's own token, so this runs with the
+ * rights of the deployment and not with the caller's.
+ */
 function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<Removal | null> {
   const { env, group, timeoutMs, keepAlive, writes, access, memory } = target;
   const system = { ...systemTarget(env, timeoutMs, keepAlive, writes), memory };

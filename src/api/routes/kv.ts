@@ -1,4 +1,10 @@
-/** The routes of keys and values: reads, histories, lists, writes and deletions. */
+/**
+ * The routes of keys and values: reads, histories, lists, writes and deletions.
+ *
+ * Each handler validates its request, sends one query or command to the group through `StoreClient`, and converts the
+ * result to HTTP. In `/kv/{key}` the body is the raw value, and the key's revision is its ETag. `openapi/kv.ts`
+ * describes the parameters, and the routes refuse all others.
+ */
 
 import type { Found } from "../../cluster/base/answers.ts";
 import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
@@ -67,8 +73,9 @@ export const kvRoutes = [
 ];
 
 /**
- * Keys may end with `/increment`, too. Only the last segment of the path names the action. A parameter names the other action,
- * so each key has both.
+ * Chooses between the two actions of `POST`: `/kv/{key}/increment` and `/kv/{key}?revert=`. A key may itself end with
+ * `/increment`, and both still work for it. An increment removes only the last segment of the path, and with `revert`
+ * the whole path is the key.
  */
 function postKey(call: RouteCall): Promise<Response> {
   const { req } = call.c;
@@ -79,8 +86,9 @@ function postKey(call: RouteCall): Promise<Response> {
 }
 
 /**
- * Any client may have stored the content, so browsers must not guess its type or run it in this origin. Caches must
- * revalidate, because reads are linearizable. Proxies must not transform it, which would weaken the ETag.
+ * The headers of a response with a raw value. Any client may have stored the value, so browsers must not guess its type
+ * or run it in this origin. Caches must revalidate, because reads are linearizable. Proxies must not transform it,
+ * which would weaken the ETag.
  */
 const contentHeaders = new Headers({
   "x-content-type-options": "nosniff",
@@ -184,7 +192,7 @@ async function itemsAt(
     maxAnswerBytes: maxResponseBytes,
     withUpdates: true,
   });
-  // Nodes before 0.2.0 know neither that query nor the times of changes.
+  // Nodes before 0.2.0 do not support that query. They get a plain transaction, whose items have no times of changes.
   const outcome =
     found === null ? await store.txn(txn) : outcomeIn("txn", found.results[0], { ...found, ambiguous: false });
   return {

@@ -66,7 +66,11 @@ function memberOf(parameters: Parameters): KeyAtRevision | null {
   return { key, revision };
 }
 
-/** Each new TTL of a key is a new lease. If it gets many in a second, a distant caller only ever learns the ids of past ones. */
+/**
+ * Returns what would remain of the lease that a key had at a revision, although that lease has ended. Each write with a
+ * TTL gives the key a new lease. If that happens many times a second, the lease that a distant caller has just read is
+ * always gone when the caller asks for its remaining time.
+ */
 async function pastLease(
   store: StoreClient,
   member: KeyAtRevision,

@@ -1,4 +1,11 @@
-/** `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once. */
+/**
+ * `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once.
+ *
+ * The client's `withLock`, `withLeadership`, `withPermit` and `once` use these routes. A place is one caller's entry in
+ * a queue: a key that lasts as long as the caller's lease. The first `slots` places of a queue are admitted, which is
+ * one for a lock or an election. The client first takes its place, and if it is not admitted, waits for that with a
+ * second request. `cluster/coordination/place.ts` does the work.
+ */
 
 import { concatenate } from "../../bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
@@ -68,7 +75,10 @@ async function awaitAdmission(call: GroupRequest): Promise<Response> {
   return eventStreamResponse(request, events, end, undefined, keepAliveMs);
 }
 
-/** The platform ends the work of a client that has disconnected, even before it could delete the place. */
+/**
+ * Keeps `work` running after the client has disconnected. Otherwise the platform would end it before it could delete
+ * the place.
+ */
 function outliving<Result>({ c }: GroupRequest, work: Promise<Result>): Promise<Result> {
   const settled = work.catch(() => undefined);
   keepAliveOf(c)?.(settled);
@@ -84,7 +94,10 @@ function waiterRequestOf(call: GroupRequest, signal: AbortSignal): WaiterRequest
   return { queue, key, lease, slots, stays: call.parameters.flag("stay"), reconnects: true, signal };
 }
 
-/** etcd's clients, and ours before 0.5.0, write the same keys. */
+/**
+ * Returns the name of the queue, the last segment of the caller's key, and the number of places that are admitted. This
+ * layout can't change, because etcd's clients and our own before 0.5.0 write the same keys directly.
+ */
 function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Array; ending: string; slots: number } {
   const kind = parameters.choice("kind", kinds) ?? refuseParameter("kind", "is required");
   const given = decoder.decode(parameters.bytes("name") ?? refuseParameter("name", "is required"));

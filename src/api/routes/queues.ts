@@ -1,4 +1,11 @@
-/** `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads. */
+/**
+ * `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads.
+ *
+ * Each caller in a queue has a "waiter": a key below the name, which is tied to a lease and so disappears if the caller
+ * stops renewing it. Waiters are ordered by the revision that created them, which is also their fencing token.
+ * `WaitQueue` implements the queue. Locks and elections differ mainly in their words (`QueueKind`), so they share the
+ * handlers that join, renew and leave.
+ */
 
 import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
@@ -28,7 +35,7 @@ import { jsonResponse } from "../respond.ts";
 import { leaseIdOf, leaseTtlMsOf } from "./leases.ts";
 import { resource, streamResource } from "./resource.ts";
 
-/** Without the value. */
+/** The JSON of a waiter, without its value. */
 function waiterJson({ token, lease, key }: WaiterName): Record<string, unknown> {
   return { token, lease, ...keyJson(key) };
 }
@@ -38,7 +45,7 @@ function valuedWaiterJson(waiter: Waiter): Record<string, unknown> {
   return { ...waiterJson(waiter), ...valueJson(waiter.value), revision: waiter.modRevision };
 }
 
-/** The default of etcd's locks. */
+/** The TTL of a waiter whose request gives neither a lease nor a TTL. etcd's locks have the same default. */
 const defaultTtlMs = 60_000;
 
 /** The lease of a new waiter: an existing one, or a new one with a time to live. */

@@ -1,4 +1,16 @@
-/** Looks up the receipt of a transaction, when `POST /get` asks for its shared key alone. */
+/**
+ * Looks up the receipt of a transaction, when `POST /get` asks for its shared key alone.
+ *
+ * The client's `transaction` and `update` store their result in a private key, the receipt, so that a call with the
+ * same idempotency key returns that result instead of running again. The client begins by reading the "shared key",
+ * whose name it derives from the idempotency key.
+ *
+ * A plain read of that key is not enough. Tokens with different prefixes store their receipts at different keys, called
+ * locations, and two tenants may choose the same idempotency key. So the route in `kv.ts` calls `lookUpReceipt`, which
+ * reads all locations that may concern the caller, and lets `ReceiptMatcher` decide whose receipts they are. The
+ * response has the caller's receipt if there is one, the "candidates" that only the client can decide on, and the key
+ * at which to store a new receipt. See docs/internals/retries.md.
+ */
 
 import { covers } from "../../cluster/access/access.ts";
 import {
@@ -20,7 +32,7 @@ import { isPrivate, privateKindOf } from "../../kv/private-keys.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";
 
-/** What the locations of an idempotency key hold at one revision, without values. */
+/** The keys at all locations of an idempotency key, read at one revision and without their values. */
 interface Survey {
   readonly own: Item | undefined;
   /** In the order of the locations. */
@@ -37,7 +49,10 @@ export function receiptLocationOf({ target: { access } }: GroupRequest, key: Uin
   return location && authorFolderOf(location).length + digestLength <= maxKeyBytes ? location : undefined;
 }
 
-/** A new idempotency key takes one read, and a repetition with the same prefixes two. */
+/**
+ * Returns the response with the caller's receipt. It takes one read for a new idempotency key, and two for a repeated
+ * call by a token with the same prefixes.
+ */
 export async function lookUpReceipt({ cluster, target }: GroupRequest, asked: ReceiptLocation): Promise<Response> {
   const { access } = target;
   const store = new StoreClient(cluster, { ...target, access: access && { ...access, reads: null, renew: undefined } });
@@ -50,7 +65,8 @@ export async function lookUpReceipt({ cluster, target }: GroupRequest, asked: Re
       : { first: found.own, candidates: [] };
   const offered = candidates.find(({ isOffered }) => isOffered);
   const [shared, result] = await reread(store, [found.shared[0], first ?? offered?.item], true);
-  // A client of 0.6.0 knows no candidates. An item without a value makes it throw, where it might otherwise run again.
+  // A client of 0.6.0 ignores `candidates`, and might run the transaction a second time. So in case of doubt, the
+  // response has an item with an empty value, which makes that client throw.
   const isInDoubt = candidates.some(({ prefixes }) => prefixes.length > 0);
   const item = first === undefined ? (isInDoubt ? emptyItem(storage.key) : undefined) : result;
   const receipt = {

@@ -1,4 +1,10 @@
-/** Binds the handlers of a path to its methods. */
+/**
+ * Binds the handlers of a path to its methods.
+ *
+ * A `Resource` adds the routes of one path to a hono app. The files of this folder declare theirs with `resource`, and
+ * `app.ts` installs them with `routesOf`. Every route then gets the same checks: other methods get 405, and query
+ * parameters that the OpenAPI document does not describe are refused.
+ */
 
 import { Hono } from "hono";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";

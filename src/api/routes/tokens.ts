@@ -1,4 +1,10 @@
-/** `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas. */
+/**
+ * `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas.
+ *
+ * The record of each token is a key in the system group, with its rights and the hashes of its secrets. `TokenStore`
+ * reads and writes those records. Each isolate caches them in a `TokenDirectory`, so a change takes effect in other
+ * isolates only when their cached copy expires. Only an admin of all groups may manage tokens.
+ */
 
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
@@ -48,7 +54,7 @@ const maxOverlapMs = 90 * 24 * 60 * 60 * 1000;
 /** The maximum number of secrets that a token has while it is rotated. */
 const maxSecrets = 5;
 
-/** @param directory gets the changes that this isolate makes at once */
+/** @param directory this isolate's cache of tokens. A token is dropped from it after each request about that token */
 export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
   return [
     (routes) =>

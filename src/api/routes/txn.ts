@@ -25,7 +25,10 @@ export const txnRoutes = [
   resource("/sessions/:id", { DELETE: closeSession }),
 ];
 
-/** The limit of the JSON is far above that of its command, so a transaction that only meets the former still fails. */
+/**
+ * The advice for a body that is too long. It names the limit of the encoded command, because that is far below the
+ * limit of the JSON. A caller that only met the latter would fail again.
+ */
 const tooLongAdvice = `A transaction can have at most 1800000 bytes of keys and values. ${largeValueAdvice}`;
 
 /** Returns 200 even if the compares failed: see `succeeded`. */

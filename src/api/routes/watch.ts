@@ -1,4 +1,10 @@
-/** `GET /watch`: changes as they happen, as server-sent events or over a WebSocket. */
+/**
+ * `GET /watch`: changes as they happen, as server-sent events or over a WebSocket.
+ *
+ * The route converts its parameters to `WatchOptions`, and the code in `src/cluster` opens the watch at a node. Each
+ * event has an id: `7` marks the end of revision 7, and `7.2` a point within it. A client that reconnects sends the
+ * last id as `Last-Event-ID`, and the watch resumes after it.
+ */
 
 import {
   type EventBatches,
@@ -57,7 +63,8 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
   const first = parameters.revision("from", "must be a revision, a positive integer");
   const from = startOf(first, lastEventIdOf(headers, parameters));
   const read = readOptionsOf(parameters, bookmarkOf(headers));
-  // With a `from` in the future, the first id is there, too. The node of a stale read may lag.
+  // Whether the id proves that the group has reached its revision. It does not if `from` was in the future, because the
+  // first id of that watch is then in the future too. Nor need the node of a stale read have reached it.
   const isSeen = from !== undefined && from.revision > first && read.consistency !== "stale";
   const only = parameters.choice("events", ["put", "delete"]);
   return {
