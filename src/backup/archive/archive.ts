@@ -1,4 +1,21 @@
-/** The backups of a group in an R2 bucket. */
+/**
+ * The backups of a group in an R2 bucket.
+ *
+ * `Archive` reads and writes the objects in the group's folder. `schedule.ts` decides what to back up, and the code in
+ * `restore/` reads from here. A backup is a full copy of the keys at one revision, and what was recorded after it:
+ *
+ *     shop/20261224T180000Z/keys-000001.ndjson.gz   a part of the copy
+ *     shop/20261224T180000Z/since-….ndjson.gz       the changes after a revision
+ *     shop/20261224T180000Z/leases-….ndjson.gz      renewals of leases
+ *     shop/20261224T180000Z/settings.json           the group's nodes and settings
+ *     shop/restores/….json                          the progress of a restore
+ *
+ * There is no index. `list` builds each `Backup` from the custom metadata of these objects.
+ *
+ * The folder belongs to a name, which a new group can take after the old one was deleted. So each backup records the
+ * epoch of its group, the second of its creation, and an archive shows either the current group's backups or the
+ * "former" ones. Operators may also have deleted, copied or locked objects, which the code has to tolerate.
+ */
 
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { endedEarly } from "../../api/body/body.ts";
@@ -47,7 +64,7 @@ function partFile(number: number): string {
   return `/keys-${String(number).padStart(partDigits, "0")}.ndjson.gz`;
 }
 
-/** A restore that may have been interrupted. */
+/** The record of a restore in the bucket, from which a retry continues if the restore was interrupted. */
 export interface Restored {
   /** The backup and the moment that it restores. */
   readonly id: string;
@@ -60,11 +77,14 @@ export interface Restored {
   readonly targetStampMs?: number | null;
   /** Missing in the record of 0.2.0. */
   readonly targetEpoch?: number;
-  /** The revision that its target must reach before keys are written. Missing in the record of 0.2.0. */
+  /**
+   * The revision to which the restore raises its target before it writes keys, so that the target's revisions are above
+   * the source's (`restore/succession.ts`). Missing in the record of 0.2.0.
+   */
   readonly raisedTo?: number;
   /** Whether its target is known to have reached it. */
   readonly isRaised: boolean;
-  /** The number of objects that are written. */
+  /** The number of the backup's objects whose keys have been written to the target. */
   readonly parts: number;
   readonly counts?: ImportCounts;
 }
@@ -72,17 +92,26 @@ export interface Restored {
 const partDigits = 6;
 /** The number of digits of 2^53, so that names have the order of revisions. */
 const revisionDigits = 16;
-/** The names that an archive writes in its folder. An operator's copy under another name has the same metadata. */
+/**
+ * Matches the names that an archive writes in its folder. Other objects are ignored. The metadata would not rule them
+ * out, because an operator's copy of an object under another name has the same metadata.
+ */
 const ownName =
   /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json)$/;
 
 /** The group whose backups an archive shows. */
 export interface Owner {
-  /** A group that takes the name of a deleted one has a higher one. */
+  /** The epoch of the group. A group that takes the name of a deleted one has a higher epoch. */
   readonly epoch: number;
-  /** If it is given, the archive shows the backups of the groups before. */
+  /**
+   * The epoch of the last deleted group with this name. If it is given, the archive shows the backups of the deleted
+   * groups instead of the current group's.
+   */
   readonly formerEpoch?: number | undefined;
-  /** False if the epoch may be too low. The archive then deletes no backup. */
+  /**
+   * False if `epoch` may be too low, because the directory or the nodes have not responded. The backups of a deleted
+   * group could then pass for the group's own, so the archive deletes none.
+   */
   readonly isCertain: boolean;
 }
 
@@ -96,13 +125,13 @@ export class Archive {
   readonly epoch: number;
   /** Whether it shows the backups of deleted groups with this name instead of the group's own. */
   readonly isFormer: boolean;
-  /** Of the last of the groups before. */
+  /** The epoch of the last deleted group with this name, or 0. */
   private readonly formerEpoch: number;
   private readonly isCertain: boolean;
   private readonly bucket: R2Bucket;
   private readonly group: string;
   private readonly folder: string;
-  /** See `listOnce`. */
+  /** The cached listing of the folder, after `listOnce`. */
   private listing: readonly Listed[] | null = null;
 
   constructor(bucket: R2Bucket, group: string, { epoch, formerEpoch, isCertain }: Owner) {
@@ -139,7 +168,8 @@ export class Archive {
       const changes = readChanges(object.key, object.customMetadata ?? {});
       if (changes !== null && changes.timeMs >= timeMs) later.push(changes);
     }
-    // This list is the later one, so it has all that a concurrent backup has added to the first.
+    // This listing is made after the one above, so it includes every backup that those objects belong to, even if a
+    // backup is running meanwhile.
     const copies = (await this.listAll()).filter(({ after }) => after === null);
     const isLaterByName = (name: string): boolean => {
       const id = this.idOf(name);
@@ -206,8 +236,8 @@ export class Archive {
       const known = backups.get(id);
       const bytes = (known?.bytes ?? 0) + size;
       const recorded = readChanges(key, customMetadata);
-      // Without the first part there is no copy, and after a gap no state is known. The object that fills a gap
-      // reaches beyond the later ones.
+      // Changes count only if the copy exists and they continue its last state, because no state is known after a gap.
+      // If a later backup has filled a gap, that object reaches beyond the ones that follow it, so they are skipped.
       const reached = known === undefined ? -1 : lastOf(known).revision;
       if (known !== undefined && recorded !== null && recorded.since <= reached && reached < recorded.revision) {
         backups.set(id, { ...known, bytes, changes: [...known.changes, recorded] });
@@ -240,7 +270,10 @@ export class Archive {
     return [...all.values()];
   }
 
-  /** Also stores it if the bucket allows that, so that the file is read only once. */
+  /**
+   * Recovers the lost metadata of an object from its content. Writes it back if the bucket allows that, so that the
+   * file is read only once.
+   */
   private async recoverMetadata(object: R2Object, earlier: ReadonlyMap<string, Listed>): Promise<Listed> {
     const { key, size, etag } = object;
     const file = size > maxRecoveredBytes ? null : await this.bytes(key);
@@ -303,7 +336,10 @@ export class Archive {
     return await this.json<GroupSetup>(`${id}/settings.json`);
   }
 
-  /** Returns false if a lock keeps the former ones. */
+  /**
+   * Stores the group's nodes and settings. Returns false if a bucket lock prevents the earlier ones from being
+   * replaced.
+   */
   async putSetup(id: string, setup: GroupSetup): Promise<boolean> {
     const saved = await this.setup(id).catch(ignoring("invalid_body"));
     if (JSON.stringify(setup) === JSON.stringify(saved)) return true;
@@ -356,12 +392,14 @@ export class Archive {
     await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).toSorted(byUpload));
   }
 
-  /** Keeps a backup that may be one of a deleted group. */
+  /**
+   * Deletes a backup. Does nothing if the epoch is uncertain, because the backup may then be that of a deleted group.
+   */
   async delete(id: string): Promise<void> {
     if (!this.isCertain) return;
     const own = (await this.objects(`${this.folder}${id}/`)).filter((object) => !this.isOfOtherGroup(object));
-    // The lock of the newest object ends last, so a locked backup stays whole if that one goes first. The first part goes last,
-    // so that an interrupted deletion is found again.
+    // The newest object is deleted first. A bucket lock on it ends last, so a backup that is still locked stays whole.
+    // The first part is deleted last, so that an interrupted deletion is found again.
     const later = own.slice(1).toSorted(byUpload);
     const steps = [later.slice(-1), later.slice(0, -1), own.slice(0, 1)];
     for (const step of steps) if (!(await this.deleteAll(step))) return;
@@ -391,7 +429,10 @@ export class Archive {
     return `${this.folder}${id}${partFile(number)}`;
   }
 
-  /** An object with keys never changes, so two calls can't mix their states in one backup. */
+  /**
+   * Stores an object that must not exist yet. Such objects are never overwritten, so two concurrent backups can't mix
+   * their states.
+   */
   private async putNew(key: string, compressed: Uint8Array, metadata: Metadata): Promise<void> {
     const customMetadata = { ...metadata, group: this.group };
     const bytes = withMetadata(compressed, customMetadata);
@@ -402,7 +443,10 @@ export class Archive {
       .sort((one, other) => (one.key < other.key ? -1 : 1));
   }
 
-  /** Throws the refusal of a bucket lock only if it keeps an unusable object in the way. */
+  /**
+   * Writes an object unless its name is taken, and throws `overloaded` if another backup has taken it. An unusable
+   * object under that name is replaced. The error of a bucket lock is thrown only if the lock prevents that.
+   */
   private async putUnlessTaken(name: string, bytes: Uint8Array, customMetadata: Metadata): Promise<void> {
     const putIf = (onlyIf: R2Conditional) => this.put(name, bytes, { onlyIf, customMetadata, httpMetadata });
     if (await putIf({ etagDoesNotMatch: "*" }).catch(ignoringLock)) return;

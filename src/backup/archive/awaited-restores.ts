@@ -1,4 +1,10 @@
-/** Finds the groups that are empty although the bucket has their keys, so that health can name them. */
+/**
+ * Finds the groups that are empty although the bucket has their keys, so that health can name them.
+ *
+ * Suppose that a deployment is lost, and a new one is set up with the same bucket. Its groups are empty, and would look
+ * healthy until an operator restores them. So the cron trigger and restores look for such groups, and leave a "note" at
+ * the monitor, the Durable Object from which the health report gets the state of each backup.
+ */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { returning } from "../../cluster/base/errors.ts";
@@ -24,7 +30,7 @@ export async function awaitedRestore(group: string, archive: Archive, revision: 
   const states = (await archive.list()).map(lastOf);
   const [newest] = states;
   if (newest === undefined || states.every((state) => state.revision <= revision)) return null;
-  // An operator who has backed the empty group up has accepted the loss.
+  // If the newest backup is of the empty group, an operator has made it by hand, and so has accepted the loss.
   const awaitsRestore = newest.revision > revision;
   return {
     group,

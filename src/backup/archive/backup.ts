@@ -1,4 +1,15 @@
-/** Describes a backup, and stores that description in the metadata of its objects. */
+/**
+ * Describes a backup, and stores that description in the metadata of its objects.
+ *
+ * A backup is a full copy of a group's keys at one revision. Each later run of the cron trigger adds an object with the
+ * changes since the last run, and one with the renewals of leases. So one backup can restore any revision from its copy
+ * to its last change. `Archive` rebuilds these descriptions from a listing of the bucket, with the `read…` functions
+ * here.
+ *
+ * Two clocks are involved. `timeMs` is on the wall clock. Leases and the times of changes use the group's cluster time,
+ * which stops while the group has no leader. Each object therefore records `lagMs`, how far the cluster time was
+ * behind.
+ */
 
 import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
 
@@ -11,21 +22,30 @@ export interface Backup {
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
-  /** Of its group. Null for a backup of 0.2.0. */
+  /** The epoch of its group, which tells it from a deleted group of the same name. Null for a backup of 0.2.0. */
   readonly epoch: number | null;
-  /** See `deploymentOf`. Null for a backup of 0.2.0. */
+  /** Identifies the deployment that has made it (`deploymentOf`). Null for a backup of 0.2.0. */
   readonly deployment: string | null;
-  /** The cluster time of its revision, which distinguishes it from that of another group. 0 for none. Null if it is unknown. */
+  /**
+   * The cluster time at which its revision was written. Another group of this name may reach the same revision, but at
+   * another time. 0 if the revision has no time, and null if the time is unknown.
+   */
   readonly stampMs: number | null;
-  /** The `Present.lagMs` in the times of its parts. Null for a backup of 0.2.0. */
+  /**
+   * How far the cluster time was behind the wall clock (`Present.lagMs`). It has been added to the times in the parts.
+   * Null for a backup of 0.2.0.
+   */
   readonly lagMs: number | null;
-  /** Whether the backup before it is of another history, such as that of a lost deployment. */
+  /**
+   * True if this group does not continue the previous backup in the folder, for example because that is from a lost
+   * deployment. The same revision can then mean different states in the two.
+   */
   readonly beginsHistory: boolean;
   /** The group that has made it, if an operator has moved it to the folder of this one. */
   readonly otherGroup?: string | undefined;
   /** The number of keys so far. */
   readonly keys: number;
-  /** See `ContentChecksum`. */
+  /** The `ContentChecksum` of the keys so far. */
   readonly content: string;
   readonly bytes: number;
   /** The names of its objects with keys, in their order. */
@@ -38,7 +58,10 @@ export interface Backup {
   readonly renewals: readonly Renewals[];
 }
 
-/** An object with the terms of the leases that were granted or renewed after one cluster time, at least up to another. */
+/**
+ * An object with the TTL and the expiry of each lease that was granted or renewed after the cluster time `fromMs`. It
+ * is complete up to `toMs`, and may have later renewals.
+ */
 export interface Renewals {
   readonly name: string;
   readonly fromMs: number;
@@ -65,7 +88,10 @@ export interface Changes {
   readonly stampMs: number | null;
   /** The number of keys that they change. 0 if it is unknown. */
   readonly changedKeys: number;
-  /** The last revision among them that is no expiry, or 0. If that is unknown, `revision`. */
+  /**
+   * The last of their revisions that a client has written, as opposed to the expiry of a key. 0 if there is none. If
+   * that is unknown, it equals `revision`.
+   */
   readonly written: number;
 }
 
@@ -98,7 +124,7 @@ export function hasPresentFormat({ lagMs }: Backup): boolean {
 /** The state and the clocks of a group when a copy, changes or renewals were recorded. */
 export type Reading = Pick<Changes, "revision" | "timeMs" | "lagMs">;
 
-/** The last one that the filter accepts, or else that of the copy. */
+/** Returns the latest reading of the backup's changes and renewals that `accepts` allows, or else that of its copy. */
 export function lastReading(backup: Backup, accepts: (reading: Reading) => boolean = () => true): Reading {
   const readings: readonly Reading[] = [...backup.changes, ...backup.renewals].filter((one) => accepts(one));
   return readings.reduce((last, one) => (one.timeMs >= last.timeMs ? one : last), backup);

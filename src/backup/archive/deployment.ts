@@ -1,4 +1,10 @@
-/** Tells the backups of this deployment from those of another one with the same bucket. */
+/**
+ * Tells the backups of this deployment from those of another one with the same bucket.
+ *
+ * Each backup records the deployment that made it. Another deployment can be a predecessor, which was lost or replaced
+ * and whose backups this one should restore. Or it can be a "rival", such as a copy of the Worker that runs at the same
+ * time, whose backups are not part of this one's history. The order of the backups tells the two apart.
+ */
 
 import { type Env, nodesOf } from "../../env.ts";
 import { type Backup, lastOf } from "./backup.ts";

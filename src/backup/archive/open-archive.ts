@@ -1,4 +1,11 @@
-/** Opens the backups that belong to a group, and not to an earlier one of its name. */
+/**
+ * Opens the backups that belong to a group, and not to an earlier one of its name.
+ *
+ * The bucket has one folder for each name, so it may also have the backups of a deleted group. The admin of a new group
+ * with that name must not read them. They are distinguished by the group's epoch, the second of its creation. This
+ * module finds the current epoch, from both the directory of groups and the group's nodes, and creates the `Archive`
+ * with it.
+ */
 
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
@@ -48,9 +55,12 @@ export async function openArchive(cluster: ClusterClient, target: Target, bucket
 }
 
 /**
- * In a new deployment, a group continues the last backups of its name. The directory must have their epoch, or its own backups
- * would show the tokens and users of this group as those of a deleted one. The present ones may be just that, so their rights end.
- * Returns whether the epoch has changed.
+ * Gives a group the epoch of the last backups of its name, when it is restored from them in a new deployment. Returns
+ * whether the epoch has changed.
+ *
+ * The directory must have that epoch. Otherwise later backups of the system group would show this group's tokens and
+ * users as those of a deleted group. The tokens and users that exist at this point may really be those of the deleted
+ * group, so they lose their rights.
  *
  * @param isDue whether the restore continues these backups; throws if it will be refused
  */
@@ -75,7 +85,10 @@ export async function readEpoch(cluster: ClusterClient, target: Target): Promise
   return (await readLastGroup(cluster, target)).epoch;
 }
 
-/** The directory is behind after its forced recovery, and the nodes are in a new deployment. So the higher epoch counts. */
+/**
+ * Reads the epoch from the directory and from the nodes, and takes the higher one. The directory can be behind after
+ * its forced recovery, and the nodes can be behind in a new deployment.
+ */
 async function readLastGroup(cluster: ClusterClient, target: Target): Promise<Owner & { readonly isDeleted: boolean }> {
   // These two can't be deleted.
   if (target.group === defaultGroup || target.group === systemGroup) {

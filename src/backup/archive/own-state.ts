@@ -1,4 +1,11 @@
-/** Tells the backups of a group from those of a lost group with the same name, as in a new deployment. */
+/**
+ * Tells the backups of a group from those of a lost group with the same name, as in a new deployment.
+ *
+ * Suppose that the bucket has a backup of `shop` up to revision 500, and a new deployment has written 600 revisions to
+ * its own `shop`. Adding the changes 501 to 600 to that backup would produce a state that never existed. So before a
+ * backup is continued, its last state is compared with the group's history. Usually the cluster time of that revision
+ * decides it. If either side has no time, the checksums of all keys are compared.
+ */
 
 import { compareBytes } from "../../bytes/compare.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
@@ -65,7 +72,10 @@ export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backu
   return true;
 }
 
-/** Null if there is no time to compare: a raise has none, and 0.2.0 has stored none. */
+/**
+ * Whether the backup's last revision has the same cluster time in the group. Null if there is no time to compare: a
+ * revision that a restore has skipped to has none, and 0.2.0 has stored none.
+ */
 async function hasTimeOf(ask: Ask, backup: Backup): Promise<boolean | null> {
   if (backup.otherGroup !== undefined) return false;
   const { revision, stampMs } = lastOf(backup);
@@ -112,7 +122,7 @@ async function sumOfBackup(archive: Archive, moment: Moment, target: Target): Pr
   });
 }
 
-/** These are added up, because the keys of a backup are not in order. */
+/** The checksum of one key. The checksums are added up, because a backup does not return its keys in order. */
 function checksumOf(entry: Entry, revision: number): bigint {
   const hash = new RowHash();
   for (const part of [new Uint8Array(entry.key).buffer, contentOf(entry), revision]) hash.add(part);

@@ -1,4 +1,11 @@
-/** Records the changes of a group since its backup. */
+/**
+ * Records the changes of a group since its backup.
+ *
+ * A backup is a full copy of the keys, followed by objects with the later changes. Each run of the cron trigger calls
+ * `recordChanges`, and so does a restore that asks for a state after the last backup. It opens a watch at the backup's
+ * last revision, and writes the events up to the `Present`, the state that the caller has just read. Each change is
+ * stored with its time and its lease, so that a restore can choose a time and give keys their remaining TTLs.
+ */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
@@ -20,7 +27,10 @@ import { hasLastState } from "./own-state.ts";
 import { askLeader, type Present } from "./present.ts";
 import { recordRenewals } from "./renewals.ts";
 
-/** If the nodes can't say that the last revisions have no events, only a progress message ends the changes. */
+/**
+ * The interval of the watch's progress messages. The last revisions may have no events, and if the nodes can't report
+ * that, only such a message shows that the changes are complete.
+ */
 const progressMs = 1000;
 
 /**
@@ -37,7 +47,7 @@ export async function recordChanges(
   const { revision: since } = lastOf(backup);
   if ((await hasLastState(cluster, target, archive, backup)) !== true) return false;
   if (present.revision < since) return false;
-  // They come first, so that each recorded state has its renewals although the platform ends this call.
+  // The renewals are stored first, so that each recorded state has its renewals even if the platform ends this call.
   await recordRenewals(askLeader(cluster, target), archive, backup, present);
   if (present.revision === since) return true;
   try {
@@ -65,9 +75,9 @@ class Recorder {
   private readonly archive: Archive;
   private readonly backup: Backup;
   private readonly present: Present;
-  /** The cluster times of the next revisions. */
+  /** A cached page of the cluster times of revisions, by revision. */
   private times = new Map<number, number>();
-  /** False for nodes before 0.3.0. */
+  /** False if the nodes run a release before 0.3.0, which does not report the times of revisions. */
   private hasTimes = true;
   /** The cluster time of the last change that was added. */
   private lastChangeMs = 0;
@@ -106,7 +116,10 @@ class Recorder {
     }
   }
 
-  /** `reached` is the revision that these items complete, and `after` that of the items before. Null if they end within one. */
+  /**
+   * Returns the next changes from the watch. `reached` is the last revision that is complete with them, or null if they
+   * end within a revision. `after` is the `reached` of the previous call.
+   */
   private async nextItems(
     watch: StoreWatch,
     after: number | null,
@@ -151,7 +164,7 @@ class Recorder {
     return new Map(replacing.map((item, at) => [item, leases[at] ?? null]));
   }
 
-  /** Endless if the nodes do not say it. */
+  /** Returns the cluster time of a revision, or infinity if the nodes do not report one. */
   private async timeOf(revision: number): Promise<number> {
     if (this.hasTimes && !this.times.has(revision)) {
       const found = await tryQuery(this.reader.ask, { kind: "times", first: revision, limit: maxPageItems });

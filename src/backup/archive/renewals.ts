@@ -1,4 +1,11 @@
-/** Records the renewals of leases, which have no revision and so are not among the changes of keys. */
+/**
+ * Records the renewals of leases, which have no revision and so are not among the changes of keys.
+ *
+ * A key that was saved with ten minutes left may still exist a day later, because its lease has been renewed. If a
+ * restore knew only the saved expiry, it would drop that key. So each run of a backup also stores the "terms", the TTL
+ * and the expiry, of all leases that were granted or renewed since the last run. `restore/restored-leases.ts` reads
+ * them.
+ */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
@@ -12,13 +19,19 @@ import type { Terms } from "../format/entry.ts";
 import type { Present } from "./present.ts";
 
 const renewalsFormat = 1;
-/** A lag that grows by less may be a slow round trip. */
+/**
+ * If the cluster time has fallen behind the wall clock by more than this since the last run, the group has had an
+ * outage. A smaller difference may be a slow round trip.
+ */
 const minOutageMs = 1000;
 
 /** A line of an object after the first one. `name` is that of `nameOfLease`. */
 type RenewalLine = readonly [name: string, ttlMs: number, expiresAtMs: number];
 
-/** An archive knows the lease of a single key only by that key. */
+/**
+ * Returns the name of a lease in a backup. The lease behind a single key's TTL has no id there, so it is named after
+ * the key.
+ */
 export function nameOfLease(lease: LeaseId | null, key: Uint8Array): string {
   return lease ?? `key ${encodeBase64Url(key)}`;
 }

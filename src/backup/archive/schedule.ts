@@ -1,4 +1,14 @@
-/** Backs up the groups of a deployment when the Worker's cron trigger fires. */
+/**
+ * Backs up the groups of a deployment when the Worker's cron trigger fires.
+ *
+ * `runBackups` takes the groups that `RAFT_BACKUP_PLAN` names, and backs up six at a time to the bucket `RAFT_BACKUPS`.
+ * It first checks whether a group has changed, without waking it. If so, `backUp` adds the changes to the group's
+ * newest backup, makes a new full copy when one is due, and deletes expired backups. `POST /backups` and restores call
+ * `backUp` directly.
+ *
+ * The platform may end a trigger at any moment, so each step can be continued by the next run. The outcomes are "noted"
+ * at the monitor, the Durable Object from which the health report gets the age of each backup.
+ */
 
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
@@ -30,13 +40,19 @@ import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { setupOf } from "../restore/succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
-/** A restore holds the keys in memory that have changed since the copy. At this number, a new copy is due. */
+/**
+ * A new copy is due when this many keys have changed since the last one, because a restore keeps all of those in
+ * memory.
+ */
 const maxChangedKeys = 250_000;
 const pageGroups = 1000;
 /** How long the nodes may be unreachable before a backup stops. The next one continues it. */
 export const backupTimeoutMs = 30_000;
 
-/** The platform may end a trigger before its last group, and a monitor that is down must not delay each backup. */
+/**
+ * The interval at which outcomes are sent to the monitor. Sending them only at the end would lose them if the platform
+ * ends the trigger. Sending each one would delay every backup while the monitor is down.
+ */
 const noteEveryMs = 20_000;
 /** The groups that are backed up at once. An invocation has six connections (Workers docs, "Limits"). */
 const lanes = 6;
@@ -47,7 +63,7 @@ const lanes = 6;
  */
 export async function runBackups(env: Env): Promise<void> {
   const { RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: given } = env;
-  // Triggers do other work, too.
+  // The trigger may exist for other work, so a deployment without any backup settings is not an error.
   if (bucket === undefined && given === undefined) return;
   if (bucket === undefined) throw new Error("the Worker's configuration has no bucket with the binding RAFT_BACKUPS");
   const plan = readBackupPlan(env);
@@ -65,12 +81,14 @@ export async function runBackups(env: Env): Promise<void> {
       plan.groups.filter((name) => !name.endsWith("*")),
     );
   });
-  // During a move, two deployments have the bucket, and a group may be half restored.
+  // Maintenance is used to move to another deployment. Both then have the bucket, and a group may be half restored, so
+  // nothing is backed up.
   if (isInMaintenance(env)) return await noteAwaitedRestores(cluster, env, [systemGroup, ...planned]);
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
   const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
-  // Groups that fail stay the longest unsaved, and may each take a whole timeout. Half of the lanes leave them for last.
+  // The groups are ordered by the age of their backups, so those that keep failing come first, and each may take a
+  // whole timeout. Every second lane skips them until last, so that they can't starve the others.
   const take = (lane: number): string | undefined => {
     const at = lane % 2 === 0 ? 0 : waiting.findIndex(({ hasFailed }) => !hasFailed);
     return waiting.splice(Math.max(at, 0), 1)[0]?.group;
@@ -81,7 +99,7 @@ export async function runBackups(env: Env): Promise<void> {
         const target = deploymentTarget(env, group, backupTimeoutMs);
         outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan));
       } catch (error) {
-        // Of two backups that overlap, the one that is ahead goes on, and notes the outcome.
+        // Another run is backing up the same group and is ahead of this one. It continues, and notes the outcome.
         if (error instanceof ApiError && error.message === otherBackupText) continue;
         fail(group, error);
         outcomes.push({ group, backupFailed: true });
@@ -103,7 +121,7 @@ async function backUpIfChanged(
   plan: BackupPlan,
 ): Promise<BackupOutcome> {
   const { group } = target;
-  // The other names come from the directory.
+  // Only a name that the plan spells out can be mistyped. The matches of its patterns come from the directory.
   if (plan.groups.includes(group)) await requireCreated(cluster, target, bucket);
   const archive = await openArchive(cluster, target, bucket);
   await archive.listOnce();
@@ -155,7 +173,8 @@ async function plannedGroups(
       return named.length > 0 || name.endsWith("*") ? named : name;
     }),
   );
-  // Without the monitor this is their order, and the platform may end the trigger before the last one.
+  // If the monitor does not respond, the groups are backed up in this order, and the platform may end the trigger
+  // before the last one. So the list begins at a random group.
   const all = [...groups];
   const first = Math.floor(Math.random() * all.length);
   return [...all.slice(first), ...all.slice(0, first)];
@@ -209,7 +228,7 @@ export async function backUp(
   const found = await newestCopy(cluster, target, archive, present).catch(ignoringLock);
   if (found && isOfOtherDeployment(found, target.env)) await continueOwnBackup(cluster, target, archive, present);
   const copied = found && (await inPresentFormat(cluster, target, archive, found, present));
-  // The changes end at the revision of the next copy, so no state is between the two.
+  // The changes are recorded even if a new copy follows, so that no state is missing between the two backups.
   const isRecorded =
     copied !== undefined &&
     hasPresentFormat(copied) &&
@@ -221,7 +240,8 @@ export async function backUp(
     present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
     changedKeys > maxChangedKeys
   ) {
-    // The archive was opened before `present` was read, which may already be the state of a successor.
+    // The group may have been deleted and created again since the archive was opened. `present` would then be the state
+    // of the new group.
     if (!isRecorded && (await readEpoch(cluster, target)) > archive.epoch) throw groupDeleted();
     const begins = copied !== undefined && !isRecorded && (await isOfLostGroup(cluster, target, archive, copied));
     const begun = await newCopy(archive, present, begins, deploymentOf(target.env));
@@ -230,7 +250,7 @@ export async function backUp(
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;
   const { status } = await cluster.leaderStatus(target);
-  // Only a new copy can hold other settings than those that a bucket lock keeps.
+  // If a bucket lock prevents the settings from being replaced, only a new copy can store the current ones.
   const hasSetup = await archive.putSetup(newest.id, setupOf(status));
   if (!hasSetup && copyEveryDays > 0) return await backUp(cluster, target, archive, { copyEveryDays: 0, keepDays });
   await markSaved(cluster, target, status.settings ?? {}, lastOf(newest).revision);
@@ -284,8 +304,9 @@ async function newestCopy(
 }
 
 /**
- * A backup has one format, so that the release that began it can read all of it. Its successor begins with its last state, and so
- * leaves no gap. Returns the same backup if the group no longer has that state.
+ * If a backup has an older format, starts a new one in the current format. It is not continued in the new format,
+ * because the release that began it must be able to read all of it. The new copy has the last state of the old backup,
+ * so there is no gap. Returns the old backup if the group no longer has that state.
  */
 async function inPresentFormat(
   cluster: ClusterClient,

@@ -1,4 +1,10 @@
-/** Writes all keys at one revision as lines of JSON. */
+/**
+ * Writes all keys at one revision as lines of JSON.
+ *
+ * `GET /export` streams the result of `exportBytes`, and backups use the same `RevisionReader` for their full copies.
+ * The keys are read in pages from the group's history, all at the same revision, so writes can continue meanwhile. A
+ * key with a lease is written with the time that it had left. `format/export-writer.ts` formats the lines.
+ */
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
@@ -88,7 +94,7 @@ export class RevisionReader {
     const bounds = { minIndex: Number(index) };
     const asked = { query: encodeQuery(query), members, consistency: "stale", bounds } as const;
     const answer = await this.cluster.queryNodes(this.target, asked);
-    // The index stays: this state has the revision.
+    // The index of the first answer is kept, because any node that has applied it has the revision.
     this.position = { ...answer.position, index };
     return answer;
   };

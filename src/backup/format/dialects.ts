@@ -1,4 +1,12 @@
-/** Reads keys as other stores and their tools write them. */
+/**
+ * Reads keys as other stores and their tools write them.
+ *
+ * `POST /import` accepts a "dump": a text with keys, which may come from `wrangler kv bulk get`, `consul kv export` or
+ * `etcdctl get -w json`. Each of these formats is a "dialect". `DumpReader` (`dump.ts`) divides the text into JSON
+ * values, and calls `readDialect` for each one. Unless the request names the format, the fields of the first value
+ * decide it. A wrong guess would store wrong keys, such as base64 as text, so an ambiguous value is refused with
+ * advice.
+ */
 
 import { Fields, isNumeric, parseJsonText } from "../../api/body/json-fields.ts";
 import { decodeBase64 } from "../../bytes/base64.ts";
@@ -12,7 +20,10 @@ import type { TextPart } from "./text-parts.ts";
 export const dialects = ["lines", "workers-kv", "consul", "etcd"] as const;
 export type Dialect = (typeof dialects)[number];
 
-/** The names of the keys in a dump of Workers KV can be those of any other format's fields. */
+/**
+ * The advice in errors about an ambiguous format. A dump of Workers KV can be one object whose member names are the
+ * keys, so it can look like a record of any other format.
+ */
 export const bulkAdvice = "If each member is a key of Workers KV, add format=workers-kv.";
 export const consulAdvice = "If the file is for `consul kv import`, format=consul decodes its values.";
 export const etcdAdvice =
@@ -22,7 +33,7 @@ export const etcdAdvice =
 export interface Dialectal {
   readonly dialect: Dialect;
   readonly entry: Entry | null;
-  /** A sentence about what the dump has lost, if this value shows it. */
+  /** A message about what the dump has lost, if this value shows it. */
   readonly loss?: string;
   /** The number of keys in the source, if this value states it. */
   readonly count?: number;
@@ -30,7 +41,7 @@ export interface Dialectal {
   readonly revision?: number;
   /** The key, if its value is null. */
   readonly missing?: string;
-  /** The key, if it is the name of a member. */
+  /** The key, if the dump has it as the name of an object's member, as in `{"a": "1"}`. */
   readonly name?: string;
   /** The partition and namespace of a key of Consul. */
   readonly space?: string;
@@ -38,7 +49,10 @@ export interface Dialectal {
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Until one of these appears, the list that `raftctl export` writes is also one of Workers KV. */
+/**
+ * The fields that only this store's entries have. Until one of them appears, the list that `raftctl export` writes
+ * can't be distinguished from a list of Workers KV.
+ */
 const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms", "lease"];
 
 /** The lists that `Values` divides: the keys in the output of `etcdctl get -w json`. */
@@ -132,7 +146,10 @@ function revisionOf(value: unknown): number {
   return Number.isSafeInteger(Number(value)) ? Number(value) : 0;
 }
 
-/** Whether a member stands beside the keys in the output of etcdctl. `jq -S` sorts them. */
+/**
+ * Whether a member is one of those that etcdctl prints beside its list of keys. `header` usually comes first, but
+ * `jq -S` sorts `count` before it.
+ */
 function isAroundKeys(name: string, value: unknown): boolean {
   return isHeader(name, value) || (name === "count" && isNumeric(value));
 }

@@ -1,4 +1,11 @@
-/** The keys of a backup: one line of JSON each. */
+/**
+ * The keys of a backup: one line of JSON each.
+ *
+ * An `Entry` is one key on its way into or out of a group. Exports and the files of backups write it with `entryLine`,
+ * and imports and restores read it with `readEntry`. It has the time that its lease had left instead of a deadline,
+ * because it may be imported much later. The files in the bucket, called the archive, also have the times of changes
+ * and the "terms" of leases, so that a restore can compute the remaining time for any moment.
+ */
 
 import { Fields } from "../../api/body/json-fields.ts";
 import type { Refuse } from "../../api/parse.ts";
@@ -19,6 +26,7 @@ import { type Item, type LeaseId, noLease, type Revisions } from "../../kv/model
 import type { LeaseTerms } from "../../kv/query-model.ts";
 import { Checksum } from "../../bytes/checksum.ts";
 
+/** The TTL that a lease was granted with, and its expiry. */
 export type Terms = Omit<LeaseTerms, "isOwn">;
 
 /** The remaining lifetime of a key. */
@@ -28,8 +36,9 @@ export interface Lifetime {
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
   /**
-   * What the first key of this lease has left in the same export. It tells leases of one id apart in joined exports, between
-   * which a lease may have been renewed or granted again. Missing in a state of an archive, which is of one moment.
+   * The time that the first key of this lease has left in the same export. A file may join several exports, between
+   * which a lease was renewed or granted again with the same id, and this tells those apart. Missing in a state from an
+   * archive, which is of a single moment.
    */
   readonly leaseLeftMs?: number;
   /** The terms that give the remaining lifetime at another time. Only an archive stores them. */
@@ -49,7 +58,7 @@ export interface Entry {
   readonly metadata: string;
   /** Null for a key without an end. */
   readonly lifetime: Lifetime | null;
-  /** Of the last change. Missing if the dump does not say it. */
+  /** The revision of the key's last change. Missing if the dump does not have it. */
   readonly revision?: number;
   /** The time of that change. Only the changes in an archive have it. */
   readonly timeMs?: number;
@@ -68,7 +77,10 @@ export function entryOf({ key, value, contentType, metadata }: Item, lifetime: L
 
 const stringsAndNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
-/** The usual form if that changes only blanks, escapes and the order of members. Otherwise the stored text. */
+/**
+ * Returns metadata in its normal form, as parsed and serialized again, if that changes only blanks, escapes and the
+ * order of members. If it would change a number or drop a repeated name, returns the stored text.
+ */
 function exportedMetadata(stored: string): string {
   const normal = normalMetadata(stored);
   if (normal === stored || normal === "") return normal;
@@ -99,9 +111,10 @@ export function dumpedMetadata(value: unknown, refuse: Refuse): string {
 }
 
 /**
- * The line without its end.
+ * Returns the line of an entry, without a line break.
  *
- * @param lagMs adds the times that only an archive has, so much later than the entry says them
+ * @param lagMs if it is given, the line also gets the times that only an archive has. It is added to each of them, to
+ * convert cluster time to the wall clock
  */
 export function entryLine(entry: Entry, revisions: Partial<Revisions>, lagMs?: number): string {
   const { key, value, contentType, metadata, lifetime } = entry;

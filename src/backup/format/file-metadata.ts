@@ -1,4 +1,10 @@
-/** Keeps the metadata of a backup's object in its bytes too, because most tools copy only those. */
+/**
+ * Keeps the metadata of a backup's object in its bytes too, because most tools copy only those.
+ *
+ * `Archive` describes each backup from the custom metadata of its R2 objects. If an operator downloads the files and
+ * uploads them to another bucket, that metadata is lost. So each file also has it as the comment in its gzip header.
+ * For a file without that comment, most of the metadata can be derived from its lines.
+ */
 
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { concatenate } from "../../bytes/records.ts";

@@ -1,4 +1,11 @@
-/** Divides the text of a dump into its lines or its JSON values, while it arrives. */
+/**
+ * Divides the text of a dump into its lines or its JSON values, while it arrives.
+ *
+ * A dump is a file with keys to import, and can be larger than the memory, so it can't be parsed whole. `DumpReader`
+ * (`dump.ts`) passes each chunk to a `TextDivider`, and gets back the parts that are now complete, which it parses one
+ * by one. `Lines` is for files with one JSON object per line. `Values` is for one large JSON list or object, as other
+ * stores' tools write it.
+ */
 
 import { JsonSplitter, type Nesting } from "../../bytes/json-splitter.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -7,13 +14,16 @@ import { ApiError } from "../../cluster/base/errors.ts";
 export interface TextPart {
   readonly number: number;
   readonly text: string;
-  /** Set for a value in the list of a member. */
+  /** Set for a value in a nested list, such as `kvs` in the output of etcdctl. */
   readonly isNested?: true;
   /** Set for the first value of a dump that is joined to an earlier one. */
   readonly isJoined?: true;
 }
 
-/** A value of 1 MiB whose bytes are all escaped as six characters, with its key and metadata. */
+/**
+ * The longest line or value. It fits a value of 1 MiB whose bytes are all escaped as six characters, with its key and
+ * metadata.
+ */
 export const maxPartLength = 8 * 1024 * 1024;
 
 function checkLength(length: number, maxLength: number, what: string): void {
@@ -63,20 +73,20 @@ export class Lines implements TextDivider {
   private add(line: string, parts: TextPart[]): void {
     this.number += 1;
     if (line.trim() === "") return;
-    // Each of several joined files may have a mark.
+    // Each of several joined files may begin with a byte order mark.
     const text = line.replace(/^\uFEFF/, "").replace(/\r$/, "");
     parts.push({ number: this.number, text });
   }
 }
 
-/** The name of a list, with the blanks after it. */
+/** The longest text before a `[` that is tested for being the name of a nested list, including blanks. */
 const maxNameLength = 1024;
 const maxShownLength = 64;
 const [comma, colon, bracket] = [0x2c, 0x3a, 0x5b];
 
 /**
- * The values of a list, and the members of an object such as `"a": 1`. If a member has a list that `lists` names, the values
- * of that list replace it.
+ * Divides a JSON list into its values, or an object into its members, such as `"a": 1`. If the name of a member matches
+ * `lists`, the values in its list are returned one by one instead of the member.
  */
 export class Values extends JsonSplitter implements TextDivider {
   /** The start of the text outside of the JSON, such as an error of the program that wrote it. */

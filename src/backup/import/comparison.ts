@@ -1,4 +1,11 @@
-/** Compares the keys of a group with the entries that an import or a restore wrote. */
+/**
+ * Compares the keys of a group with the entries that an import or a restore wrote.
+ *
+ * After writing, an import or a restore reads the keys back, and reports `verified` if the group has them all.
+ * `Comparison` counts the equal and the differing keys. It compares a hash of the content, so that the values need not
+ * stay in memory. Lifetimes can't be compared exactly, because they keep running: a key may have expired meanwhile, and
+ * a lease counts as different only if it is too short.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { ApiError, ignoring } from "../../cluster/base/errors.ts";
@@ -13,9 +20,9 @@ import { ReadBack } from "./read-back.ts";
 
 /** The parts of an entry that a comparison needs. */
 export interface Expected {
-  /** Of the value, the content type and the metadata. Null for a deleted key. */
+  /** A hash of the value, the content type and the metadata. Null for a deleted key. */
   readonly content: string | null;
-  /** Null for a key without an end. 0 if its lifetime is unknown. */
+  /** The time that the key had left. Null if it does not expire, and 0 if its lifetime is unknown. */
   readonly leftMs: number | null;
   readonly valueBytes: number;
   /** Whether its lease may be granted with the time of another key. The keys of a lease can have different times in one backup. */
@@ -32,7 +39,10 @@ export function expectedOf(entry: Entry): Expected {
   };
 }
 
-/** Not a CRC: all records of one length that end with their own CRC would have the same one. */
+/**
+ * Returns the hash of an entry's content. It is not a CRC, because values that end with their own CRC all have the same
+ * one if their lengths are equal.
+ */
 export function contentOf({ value, contentType, metadata }: Entry): string {
   const hash = new RowHash();
   for (const part of [new Uint8Array(value ?? []).buffer, contentType, metadata]) hash.add(part);
@@ -46,7 +56,7 @@ export function hasContent(item: Item, entry: Entry): boolean {
   return equalBytes(value, entry.value) && contentType === entry.contentType && metadata === entry.metadata;
 }
 
-/** So many values of any size fit into an answer. */
+/** This many values of the maximum size fit into one answer of a node. */
 const largeKeys = 7;
 
 /** Calls `visit` for each entry with the group's item for that key, or with null. */
@@ -69,12 +79,18 @@ export async function visitItems<Kind extends Entry>(
   await Promise.all(splitByCount(entries, maxGetKeys).map(readPart));
 }
 
-/** For an item that outlasts its visit. Its key and value are views of the whole answer. */
+/**
+ * Copies an item without its value, so that it can be retained. The key and the value of the original are views of the
+ * node's whole answer, and would keep that in memory.
+ */
 export function withoutValue(item: Item): Item {
   return { ...item, key: item.key.slice(), value: null };
 }
 
-/** The revision that wrote an item may be compacted. So may the present one, but only after another write. */
+/**
+ * Reads the leases of items at the current revision, because the revision that wrote an item may be compacted. The
+ * current one can be compacted too after another write, and then the read is repeated.
+ */
 export async function readPresentLeases(store: StoreClient, items: readonly Item[]): Promise<(FoundLease | null)[]> {
   if (items.length === 0) return [];
   const { revision } = await store.query("status", { kind: "status" });

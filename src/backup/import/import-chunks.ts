@@ -1,4 +1,10 @@
-/** Divides the keys of a dump into chunks, one command each. */
+/**
+ * Divides the keys of a dump into chunks, one command each.
+ *
+ * `Importer` (`import.ts`) writes up to 100 keys with one transaction, a chunk, whose idempotency key includes the
+ * number of keys before it. A repeated import divides the same dump in the same way, so the store recognizes the chunks
+ * that it has already applied. A "window" is the set of chunks that are sent in one call to the leader.
+ */
 
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { type Entry, firstWriteKeys } from "../format/entry.ts";
@@ -6,7 +12,10 @@ import { type Entry, firstWriteKeys } from "../format/entry.ts";
 export interface ImportedEntry extends Entry {
   /** Whether it is written to the key and the group that it comes from. */
   readonly isInPlace: boolean;
-  /** The parts of the entry that this key still has. Missing: it is written as a new key would be. */
+  /**
+   * What the existing key already has of this entry: everything, so that it is not written, or its lease. If this is
+   * missing, the key is written as a new one would be.
+   */
   readonly keeps?: "all" | "lease";
 }
 

@@ -1,4 +1,11 @@
-/** Grants new leases in place of those that several keys of a dump share. */
+/**
+ * Grants new leases in place of those that several keys of a dump share.
+ *
+ * A dump names the lease of each key and its remaining time, but those leases do not exist in the target. So before
+ * `Importer` (`import.ts`) writes a set of chunks, it calls `grant`, which creates one new lease for each old one. Keys
+ * that shared a lease then still expire together. A key with a TTL of its own needs nothing here, because its put has
+ * the TTL.
+ */
 
 import { sha256 } from "../../bytes/digest.ts";
 import { permitReads } from "../../cluster/access/guard.ts";
@@ -26,7 +33,10 @@ export class ImportLeases {
   private readonly once: IdempotencyKey;
   /** The new ids by `nameOf`. */
   private readonly granted = new Map<string, LeaseId>();
-  /** The leases that were first granted for the present chunks, each with the number of its grants. */
+  /**
+   * The leases that were first granted for the chunks that are being written, each with the number of its grants so
+   * far.
+   */
   private readonly recent = new Map<string, number>();
   private isTtlChecked = false;
 
@@ -42,8 +52,9 @@ export class ImportLeases {
   }
 
   /**
-   * Throws if an earlier request with this idempotency key had another `lease_ttl`. The fingerprints of the chunks lack it,
-   * and must stay those of releases before 0.3.0, so the store remembers it with an empty command.
+   * Throws if an earlier request with this idempotency key had another `lease_ttl`. The store would notice that if it
+   * were part of each chunk's fingerprint, the hash by which it recognizes a reused key. But those must stay as in
+   * releases before 0.3.0. So this sends an empty command with a key of its own, whose fingerprint is the TTL.
    */
   async requireSameTtl(leaseTtlMs: number | null): Promise<void> {
     if (this.isTtlChecked) return;
@@ -75,7 +86,10 @@ export class ImportLeases {
     }
   }
 
-  /** The store refuses the command for a lease with any key. Nodes before 0.3.0 refuse it for all. */
+  /**
+   * Revokes the recent leases that have no keys. `spared` covers all keys, so the store refuses to revoke a lease that
+   * has any. Nodes before 0.3.0 refuse the command in any case.
+   */
   private async revokeUnused(): Promise<void> {
     const spared = [[bytesFromLatin1(wholeKeyRange.from), bytesFromLatin1(wholeKeyRange.to)] as const];
     const ids = [...this.recent.keys()].flatMap((lease) => this.granted.get(lease) ?? []);
@@ -122,8 +136,9 @@ export class ImportLeases {
   }
 
   /**
-   * Marks the keys whose lease has ended while they were still to come. They have ended with it. A recent lease is granted once
-   * more instead, because a refused request with the same idempotency key may have revoked it.
+   * Handles a chunk that was refused because a lease is missing. If the lease has expired during the import, its
+   * remaining keys are marked as expired too. A lease that was granted just now gets one more grant instead, because a
+   * refused request with the same idempotency key may have revoked it.
    */
   async withoutEnded(chunk: Chunk): Promise<Chunk> {
     const store = new StoreClient(this.cluster, this.target);
@@ -164,7 +179,7 @@ function needsLease(entry: ImportedEntry): boolean {
   return entry.keeps === undefined && !hasEnded(entry);
 }
 
-/** The keys of one name get one lease. */
+/** Identifies a lease within a dump. Keys with the same result get the same new lease. */
 function nameOf({ lease, leaseLeftMs }: Lifetime): string {
   return `${lease} ${leaseLeftMs}`;
 }

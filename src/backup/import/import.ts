@@ -1,4 +1,14 @@
-/** Writes the keys of a dump to a group, each once however often the import is repeated. */
+/**
+ * Writes the keys of a dump to a group, each once however often the import is repeated.
+ *
+ * `POST /import` and restores pass their entries to an `Importer`. A dump can be far too large for one transaction, so
+ * the importer gathers the keys in "chunks" of up to 100 (`import-chunks.ts`), and sends several chunks in each call to
+ * the leader.
+ *
+ * An import can be interrupted, and applications may change keys before it is repeated. Writing everything again would
+ * undo those changes. So each chunk has an idempotency key, which is the import's key and the chunk's position in the
+ * dump. A repeated import first asks which chunks the store remembers, and writes only the others.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
@@ -42,7 +52,10 @@ export interface ImportOptions {
   readonly mayRepeat: boolean;
   /** Ends the import between two calls to the leader. */
   readonly signal: AbortSignal;
-  /** Null unless the target is the system group. */
+  /**
+   * The checks for a write to the system group, whose keys are tokens, users and the directory of groups. Null for
+   * other groups.
+   */
   readonly system: SystemRestore | null;
   /** Called before each call to the leader that writes keys. */
   readonly prepare?: () => Promise<void>;
@@ -52,10 +65,10 @@ export interface ImportOptions {
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
 
-/** Leaves space for the number that is appended for each command. */
+/** The longest idempotency key of an import. It leaves space for the position that each chunk appends. */
 export const maxImportKeyLength = maxIdempotencyKeyLength - 17;
 
-/** A part has far fewer. */
+/** The range of positions that each part of a dump gets (`beginPart`). No part has nearly that many keys. */
 const maxPartKeys = 100_000_000;
 
 export class Importer {
@@ -126,7 +139,7 @@ export class Importer {
     }
     const wanted = chunks.flatMap((chunk) => this.wantedOf(chunk));
     await this.options.settled?.(wanted, this.remembered > remembered);
-    // Calls to nodes in the same process leave no time for others.
+    // If the nodes run in the same process, the calls above never yield to other requests.
     await pause(0);
   }
 
@@ -224,8 +237,10 @@ export class Importer {
   }
 
   /**
-   * Makes the store remember the chunks whose keys were all skipped, before any later chunk is sent. Returns the
-   * results that replace the first ones.
+   * Makes the store remember the chunks whose keys were all skipped, before any later chunk is sent. The store does not
+   * remember a command without an effect, so a repeated import would run such a chunk again. It is therefore sent once
+   * more as empty operations with `isLine`, which the store always remembers. Returns the results that replace the
+   * first ones.
    */
   private async seal(
     chunks: readonly Chunk[],
@@ -319,9 +334,9 @@ export class Importer {
   }
 
   /**
-   * A chunk with puts is not a line, because the store would remember its refusal: a repeated import could not continue after
-   * space was freed. Its second attempt overtakes nothing, because no other chunk of its call has its keys, and the next call
-   * waits for it.
+   * Encodes the command of a chunk. A chunk with puts is not marked with `isLine`, because the store would then also
+   * remember its refusal, and a repeated import could not continue after space was freed. Its second attempt can't
+   * overtake a later write of its keys: no other chunk of the call has them, and the next call waits for it.
    */
   private commandOf(chunk: Chunk, guard: readonly Compare[] = []): Promise<Uint8Array> {
     const wanted = this.wantedOf(chunk);
@@ -385,7 +400,10 @@ function isOutOfSpace(error: unknown): boolean {
 /** The size of an entry without its key, value and metadata, with a usual content type. */
 const entryFrameBytes = 64;
 
-/** Of what the dump says. Lifetimes are left out, because some count from the time of the import. */
+/**
+ * The hash by which the store recognizes that an idempotency key is reused for other entries. Lifetimes are left out,
+ * because some count from the time of the import.
+ */
 async function fingerprintOf({ entries, bytes }: Chunk, ifAbsent: boolean): Promise<Uint8Array> {
   const writer = new ByteWriter(bytes + entries.length * entryFrameBytes).flag(ifAbsent);
   for (const { key, value, contentType, metadata, lifetime } of entries) {

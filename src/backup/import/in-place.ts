@@ -1,4 +1,10 @@
-/** Compares the keys of a group with the entries that were saved from them. */
+/**
+ * Compares the keys of a group with the entries that were saved from them.
+ *
+ * An import is "in place" if it writes keys back to the group and the names that they came from, as a rollback does.
+ * Many of them are then unchanged, or still have their lease. Before `Importer` writes a set of chunks, `withKeptParts`
+ * reads those keys, and sets `keeps` on each entry to say what can stay.
+ */
 
 import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";

@@ -1,4 +1,10 @@
-/** Finds the keys of an import that other clients have changed since they were compared. */
+/**
+ * Finds the keys of an import that other clients have changed since they were compared.
+ *
+ * An import compares each set of keys right after writing it. Another client may overwrite one of them while later keys
+ * are still being imported, and the result should then not say `verified`. So `Comparison` records the revision of each
+ * compared key here, and checks at the end that the keys still have it.
+ */
 
 import { compareBytes } from "../../bytes/compare.ts";
 import { StoreClient } from "../../cluster/store/store.ts";

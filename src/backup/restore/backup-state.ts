@@ -1,4 +1,11 @@
-/** The keys that a group had at a moment of its backup. */
+/**
+ * The keys that a group had at a moment of its backup.
+ *
+ * A backup is a full copy of the keys, in several parts, followed by objects with the later changes. The state at a
+ * chosen revision is the copy without the keys that changed up to then, plus the last change of each of those.
+ * `BackupState` yields just these entries, object by object, each with the lifetime that it had at that moment. A
+ * restore writes them, and `archive/own-state.ts` compares a group with them.
+ */
 
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -13,7 +20,7 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
-  /** The `companionPrefixes` of `only`, if those keys are selected too. */
+  /** The prefixes of the private keys that belong to `only` (`companionPrefixes`), if those keys are selected too. */
   readonly companions?: readonly Uint8Array[];
   /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
@@ -30,7 +37,10 @@ interface LastChange extends Expected {
   readonly revision: number;
 }
 
-/** Holds the keys in memory that have changed since the copy. The others are read from its parts when they are needed. */
+/**
+ * Keeps a summary in memory of each key that has changed since the copy. The values are read from the bucket when they
+ * are needed.
+ */
 export class BackupState {
   /** The names of all objects that have keys of the state, the parts of the copy first. */
   readonly objects: readonly string[];

@@ -1,4 +1,11 @@
-/** Backs up the changes of a group around a restore, whose writes can displace its history. */
+/**
+ * Backs up the changes of a group around a restore, whose writes can displace its history.
+ *
+ * A restore overwrites keys, and its many writes can push the old values out of the group's limited history. If those
+ * are in no backup yet, a restore into the wrong group could not be undone. So the target's own backup is brought up to
+ * date before the restore, and again after it. A "raise" is the step in which the target skips to a higher revision
+ * (`succession.ts`).
+ */
 
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";

@@ -1,4 +1,12 @@
-/** Refuses a restore whose backups do not have the state that the caller means. */
+/**
+ * Refuses a restore whose backups do not have the state that the caller means.
+ *
+ * A caller asks for a revision, a time or the newest state, and `planRestore` calls `requireMoment` to find it. If the
+ * state is later than the last backup, the source's latest changes are backed up first. The danger is to restore an
+ * earlier state silently, because the bucket has lost a file, the history was compacted, or the backup is that of
+ * another group with the same name. In those cases the restore is refused, with a message that names the last state
+ * that exists.
+ */
 
 import { requireWholeDeployment } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -29,7 +37,7 @@ export async function requireMoment(
   let { timeMs } = wanted;
   const [newest] = backups;
   if (newest !== undefined && !archive.isFormer && isBeyond(newest, wanted)) {
-    // A group that is to take the keys is not lost.
+    // If the source is also the target, it must respond. Any other source may be lost, and gets only a short time.
     const present = isInPlace
       ? await readPresent(patient.cluster, patient.target)
       : await unlessLost(readPresent(source.cluster, source.target));

@@ -1,4 +1,16 @@
-/** Keeps a restore or an import of the system group from undoing the deletion or the creation of a group. */
+/**
+ * Keeps a restore or an import of the system group from undoing the deletion or the creation of a group.
+ *
+ * The system group has the directory of groups, the tokens and etcd's users. Suppose that it is backed up on Monday,
+ * with a token for `shop`. On Tuesday `shop` is deleted, and another team creates a new `shop`, its "successor". If
+ * Monday's keys were simply written back, the directory would describe the old group, and the old token could read the
+ * new team's data.
+ *
+ * So restores and imports pass their entries through `SystemRestore`. It merges the saved directory into the current
+ * one, so that no entry goes back. It also removes from the saved tokens and users the rights in each group that was
+ * deleted since. Groups of one name are distinguished by their epoch, and `stageOf` orders their creations and
+ * deletions.
+ */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -38,12 +50,15 @@ export class SystemRestore {
   private readonly revoked = new Set<string>();
   /** For each group in which the backup grants something: whether its nodes or the bucket show that it was deleted. */
   private readonly hasSuccessor = new Map<string, boolean>();
-  /** The tokens that would lose a name, but are in force exactly as they were saved. A deletion would have changed them. */
+  /**
+   * The tokens that would lose a group, but currently exist exactly as they were saved. A deletion of that group would
+   * have changed them, so they are left as they are.
+   */
   private readonly unchanged = new Set<string>();
   /** The groups whose rights are not restored. */
   private readonly withheld = new Set<string>();
   private isSettled = false;
-  /** Of the first entry of a dump. */
+  /** The export that the first entry of a dump belongs to. All other entries must belong to the same one. */
   private first: { readonly source: DumpedEntry["source"] } | undefined;
 
   private constructor(store: StoreClient) {
@@ -87,7 +102,10 @@ export class SystemRestore {
     this.isSettled = true;
   }
 
-  /** For a dump that is read only once. An export has the directory before tokens and users. */
+  /**
+   * Runs `read`, `settle`, `findSuccessors` and `adapt` on the next entries of an import, whose dump can be read only
+   * once. That works because an export has the directory before the tokens and users.
+   */
   async take(entries: readonly DumpedEntry[], merged: Uint8Array | null): Promise<DumpedEntry[]> {
     if (!entries.every(isOfSystem)) {
       throw new ApiError("invalid_body", `${systemGroup} accepts only its own exports.`);
@@ -214,7 +232,7 @@ export class SystemRestore {
       });
   }
 
-  /** The names that a saved token does not get back. */
+  /** Returns the groups that are removed from a saved token. */
   private lostBy(entry: Entry): readonly string[] {
     // The deletion may have been unfinished at the backup, or a successor may have been deleted since without a trace.
     const isLost = (group: string): boolean => Boolean(this.saved.get(group)?.deleted) || this.wasDeletedSince(group);

@@ -1,4 +1,11 @@
-/** `GET /export` and `POST /import`: all keys of a group as lines of JSON. */
+/**
+ * `GET /export` and `POST /import`: all keys of a group as lines of JSON.
+ *
+ * An export streams the keys of one revision, with checksums in its last line (`export/export.ts`). An import reads
+ * such a file, or a dump of Workers KV, Consul or etcd, and writes its keys while the body is still arriving.
+ * `importKeys` connects the parts: `DumpReader` parses the body, `Importer` writes the keys, `Comparison` reads them
+ * back, and `ExportSuccession` raises the group's revisions above those of the source.
+ */
 
 import { compress } from "../../api/body/decompress.ts";
 import { bodyCopies, memoryOf } from "../../api/body/request-memory.ts";
@@ -28,7 +35,7 @@ const keptValues =
   "The dump has no value for the skipped keys, so they keep theirs. To empty them, import it with accept_loss=true.";
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
-/** An export keeps its page while it waits for the next one. */
+/** The memory that an export reserves for a page of keys, which it retains while it waits for the next one. */
 const exportPageBytes = 6 * 1024 * 1024;
 const maxParts = 1_000_000;
 
@@ -118,7 +125,8 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   let isRaised: boolean;
   let hasPrefix = false;
   try {
-    // From the first answer of a group on, the writes of a request can't reach a successor. So it comes before all waits.
+    // The first answer of a group ties the request to it, so that its writes can't reach a later group of the same
+    // name. So this read comes before anything that may wait.
     if (!dryRun) await store.query("status", { kind: "status" });
     await reserveForImport(request, dump, store.target.timeoutMs);
     if (part !== undefined) await importer.beginPart(part - 1);
@@ -174,20 +182,32 @@ async function findMissing(store: StoreClient): Promise<ApiError | null> {
   return outcome instanceof ApiError && outcome.code === "group_not_found" ? outcome : null;
 }
 
-/** The readers of the default group would get the digests of all secrets and passwords. */
+/**
+ * The error for an export of the system group that is sent to the default group by omission. The readers of that group
+ * would get the digests of all secrets and passwords.
+ */
 function unnamedTarget(): ApiError {
   const advice = `Name its target in the path, such as /v1/groups/${systemGroup}/import.`;
   return new ApiError("invalid_body", `This is an export of ${systemGroup}, with tokens and users. ${advice}`);
 }
 
-/** It may be meant to remove the prefix of the export, or come from a variable that was never set. */
+/**
+ * The warning for `prefix=`. It may be meant to remove the prefix of the export, or come from a variable that was never
+ * set.
+ */
 const emptyPrefix = "prefix is empty, so the keys keep the prefix of their export.";
 
 /** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
 const importBytes = 3 * 1024 * 1024;
-/** A dump can have a key every ten bytes, whose entry takes far more. */
+/**
+ * A body of up to `freeImportLength` bytes needs no reservation. Another short body counts `shortImportCopies` times,
+ * because a dump can have a key every ten bytes, and an entry takes far more memory than that.
+ */
 const [freeImportLength, shortImportCopies] = [256, 64];
-/** What about 250,000 leases count as. An import that is alone gets any share of the budget. */
+/**
+ * The most memory that an import may reserve, which is enough for about 250,000 leases. The budget does not enforce a
+ * limit here, because it grants any amount to an import that is alone.
+ */
 const maxImportBytes = 72_000_000;
 
 async function reserveForImport(request: Request, dump: DumpReader, waitMs: number): Promise<void> {
