@@ -1,4 +1,11 @@
-/** The client: the methods of the store, over a URL or the binding `Raft`. */
+/**
+ * The client: the methods of the store, over a URL or the binding `Raft`.
+ *
+ * `connect()` returns a `RaftClient`, which is what applications use. This file is its public surface, with the doc
+ * comments from which the reference is generated. Nearly every method only passes the client's `Api`
+ * (`transport/api.ts`) to a function in `keys/`, `transactions/`, `coordination/` or `watches/`. Both transports speak
+ * the HTTP API: a binding merely replaces `fetch`.
+ */
 
 import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainText } from "./base/arguments.ts";
 import { checkOpaque, jsonText } from "./base/json.ts";
@@ -334,7 +341,7 @@ export class RaftClient {
    * `undefined`. After a conflict, `modify` runs again. If it throws, the call throws that error and writes nothing.
    *
    * Concurrent updates of one key in an isolate or process share their requests instead of conflicting, if their
-   * clients have the same address, token and group. Their functions run in turn, each in the context of its own
+   * clients have the same address, token and group. Their functions run in order, each in the context of its own
    * request, and each update gets its own revision. If one function keeps the others waiting for a second, they commit
    * without it. A client with `stream` or with its own `fetch` function shares with no other client.
    *
@@ -362,7 +369,11 @@ export class RaftClient {
     return update(this.api, this.sharing(), key, modify, options);
   }
 
-  /** A `fetch` function may add credentials of its own, and a stream has its own order. Such a client shares with no other. */
+  /**
+   * Returns what decides whether concurrent updates of two clients may share a commit (`update-queue.ts`). A `fetch`
+   * function may add credentials of its own, and a stream has its own order, so a client with either shares with no
+   * other.
+   */
   private sharing(): Sharing {
     const [{ fetch: given, session }, { server, pipeline }] = [this.options(), this.api];
     const isCommon = pipeline === null && (given === undefined || isBinding(given));

@@ -1,4 +1,10 @@
-/** Administers tokens, groups, members, backups and replicated objects over the HTTP API. */
+/**
+ * Administers tokens, groups, members, backups and replicated objects over the HTTP API.
+ *
+ * `RaftAdmin` is a public class of `durable-raft/client`, which `raftctl` and the console use too. Most methods map to
+ * one route, through the private `call`: the options become query parameters, and the JSON of the response is returned
+ * unchanged. Unlike the calls of `RaftClient`, these are never retried.
+ */
 
 import type * as types from "./admin-types.ts";
 import { checkArguments, checked, invalid } from "../base/arguments.ts";
@@ -341,7 +347,10 @@ export class RaftAdmin {
     return await this.send(path, options, limit).finally(() => limit.release());
   }
 
-  /** A proxy can also respond with status 200, so the result must have `field`. */
+  /**
+   * Sends a request, and returns the JSON of its response. A proxy can also respond with status 200, so the JSON must
+   * have `field`.
+   */
   private async call<Result>(
     method: string,
     path: string,
@@ -434,7 +443,10 @@ function requestOf(method: string, options: object): types.RequestOptions {
 const flags =
   /^(?:accept_loss|allow_empty|compare|deleted|disconnect|dry_run|exact|force|former|if_absent|partitioned|recreate|status|summary)$/;
 
-/** A query omits null and false, and without its `only` or `dry_run` a restore changes more than it was asked to. */
+/**
+ * Refuses a value that the query would omit, such as null. If `only` or `dry_run` were silently dropped, a restore
+ * would change more than it was asked to.
+ */
 function checkParameter(name: string, value: unknown): void {
   if (value === undefined || (value === null && name === "cursor")) return;
   if (flags.test(name)) {

@@ -1,4 +1,12 @@
-/** Changes nodes in steps that follow from the present members, so that raftctl and the console continue each other's work. */
+/**
+ * Changes nodes in steps that follow from the present members, so that raftctl and the console continue each other's
+ * work.
+ *
+ * Replacing a node takes several changes of members: add a "successor" as a learner, wait until it has caught up, and
+ * then promote it and remove the old node. The command that does this can be interrupted at any point. So no progress
+ * is stored. `changeInSteps` polls the members, and a function such as `nextReplacementChanges` derives the next step
+ * from them alone.
+ */
 
 import type { Member } from "./admin-types.ts";
 import type { RaftAdmin } from "./admin.ts";
@@ -15,11 +23,15 @@ export interface Successor {
   readonly region: string | null;
 }
 
+/** A new node has caught up when it is fewer than this many log entries behind. */
 const maxLag = 100;
 const pollMs = 300;
-/** A snapshot shows no progress in the lag, so only silence ends the wait for a new node. */
+/**
+ * How long a new node may be silent before the wait for it fails. Its lag can't decide that, because the lag does not
+ * change while a snapshot is sent.
+ */
 const maxSilenceMs = 60_000;
-/** The next reading of the members shows how to continue after these. */
+/** The refusals that are ignored, because the next list of members shows how to continue. */
 const passing = new Set([
   "not_caught_up",
   "change_pending",
@@ -29,7 +41,10 @@ const passing = new Set([
   "unknown_node",
   "role_unchanged",
 ]);
-/** With a node missing, one late response of another causes these. They are reported if they go on. */
+/**
+ * The errors that are retried up to `maxRetries` times. While one node is missing, a single late response of another
+ * causes them.
+ */
 const momentary = new Set(["quorum_at_risk", "no_leader", "timeout", "unavailable"]);
 const maxRetries = 5;
 
@@ -74,7 +89,7 @@ export function nextReplacementChanges(
   const joining = findSuccessor(members, old) ?? own;
   if (leaving === undefined) {
     if (own !== undefined && (own.role === "voter" || replaced.role === "learner")) return null;
-    // Another operator, or the group's own repair, has been faster.
+    // Another operator or the group's own repair has removed the old node first.
     const rest = joining === undefined ? "" : ` Promote or remove the learner ${joining.id}.`;
     throw new NodeChangeError("removed", `Another change has removed ${old}.${rest}`);
   }

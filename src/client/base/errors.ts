@@ -34,7 +34,7 @@ export class RaftError extends Error {
   /** Details for this code, such as `compact_revision`. */
   readonly facts: Readonly<Record<string, unknown>>;
 
-  /** The message is the code, a colon and a sentence. @hidden */
+  /** The message is the code, a colon and the given text. @hidden */
   constructor(code: string, message: string, { ambiguous = false, facts = {}, cause }: ErrorDetails = {}) {
     super(`${code}: ${message}`, cause === undefined ? undefined : { cause });
     this.code = code;
@@ -54,7 +54,8 @@ export function messageOf({ code, message }: RaftError): string {
 
 /** Whether another attempt may soon succeed. */
 export function isTransient(error: RaftError): boolean {
-  // If the store has used up the subrequests of its own request, the code is another one, and a retry gets new subrequests.
+  // If the caller's own request has used up its subrequests, no retry can succeed. If the store's request has, the
+  // error has another code, and a retry gets new subrequests.
   const isLasting = isOfAccount(error) || (error.code === "unreachable" && error.facts["platform"] === "subrequests");
   return isUnserved(error) && !isLasting;
 }
@@ -64,7 +65,7 @@ export function isOfAccount({ facts }: RaftError): boolean {
   return facts["platform"] === "quota" || facts["platform"] === "spending_limit";
 }
 
-/** Whether the error is no decision of the store about the request. */
+/** Whether the request was not served at all, as opposed to being refused by the store. */
 export function isUnserved({ code }: RaftError): boolean {
   return ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"].includes(code);
 }

@@ -1,4 +1,11 @@
-/** Translates between the client's types and the JSON of the HTTP API. */
+/**
+ * Translates between the client's types and the JSON of the HTTP API.
+ *
+ * The client has `camelCase` names, bytes and bigints. The API has `snake_case` names, base64 and strings of digits.
+ * `toApi` converts operations and options for a request, and `entryOf` and `resultOf` convert the responses. The module
+ * also serializes the caller's own values, and warns or throws where `JSON.stringify` would silently lose data, as with
+ * `NaN` or a `Map`.
+ */
 
 import { invalid, warn } from "./arguments.ts";
 import { bytesOf, checkValueBytes, fieldsOf, fromBase64, isBytes, textOf, toBase64, utf8 } from "./bytes.ts";
@@ -7,11 +14,14 @@ import type * as types from "./types.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Parses the responses of the API. An option of the client would exceed the size of its bundle. */
+/**
+ * Parses the responses of the API. It is a variable, because an option of the client for it would exceed the size limit
+ * of the bundle.
+ */
 // oxlint-disable-next-line import/no-mutable-exports
 export let parseJson: (text: string) => unknown = JSON.parse;
 
-/** For a program that prints metadata, and so must keep the digits that a double lacks. */
+/** Replaces the parser. A program that prints metadata needs one that keeps all digits of large numbers. */
 export function parseJsonWith(parse: typeof parseJson): void {
   parseJson = parse;
 }
@@ -73,7 +83,10 @@ function isNotFinite(value: unknown): value is number {
   return typeof value === "number" && !Number.isFinite(value);
 }
 
-/** Only metadata with a bigint is parsed again, because that rounds the exact numbers of `JSON.rawJSON`. */
+/**
+ * Checks metadata, and returns it in a form that `JSON.stringify` accepts. Only metadata with a bigint is converted by
+ * parsing its text, because parsing would round the exact numbers of `JSON.rawJSON`.
+ */
 function metadataOf(given: unknown): unknown {
   const kinds = new Set<string>();
   const text = jsonText(given, (name, value) => {
@@ -85,7 +98,10 @@ function metadataOf(given: unknown): unknown {
 
 /** Fields whose value is the name of a field. */
 const namingFields = ["target", "sort"];
-/** Fields that can be bytes. Those of a group share one encoding. */
+/**
+ * The fields that can be bytes, by the field that names their encoding. If one of a group is sent in base64, all must
+ * be.
+ */
 const encodings = [
   ["key_encoding", ["key", "prefix", "start", "end"]],
   ["encoding", ["value", "to"]],

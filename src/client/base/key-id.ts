@@ -1,4 +1,9 @@
-/** Keys as text that can be compared, sorted and used in maps. */
+/**
+ * Keys as text that can be compared, sorted and used in maps.
+ *
+ * A key may be given as text or as bytes, and a `Uint8Array` can't be the key of a `Map`. So transactions and watches
+ * identify each key by its `KeyId`.
+ */
 
 import { checkArguments } from "./arguments.ts";
 import { bytesOf, toHex } from "./bytes.ts";

@@ -1,4 +1,10 @@
-/** Signals that end with another signal, or after a time. */
+/**
+ * Signals that end with another signal, or after a time.
+ *
+ * A `Limit` gives one call, attempt or stream an `AbortSignal` that is aborted by an outer signal, by a timer, or by
+ * hand. Its owner releases it when the work is done, which removes the timer and the listener on the outer signal. The
+ * helpers for pauses and retries build on it.
+ */
 
 /** A timer with a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;

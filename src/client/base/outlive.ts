@@ -36,8 +36,9 @@ export class RequestHold {
   }
 
   /**
-   * Lets the platform cancel the request during a wait at the server, which then sees the connection close and deletes the
-   * place. A waiter that stayed alive could be admitted just before its 30 seconds end, and die in the middle of the work.
+   * Stops keeping the request alive while it waits in a queue at the server. If the visitor leaves, the platform then
+   * cancels the request, and the server sees the connection close and deletes the caller's place in the queue. A caller
+   * that stayed alive could be admitted just before its 30 seconds end, and be ended in the middle of its work.
    */
   async except<Result>(waiting: Promise<Result>): Promise<Result> {
     const timer = setTimeout(() => this.end(), arrivalMs);

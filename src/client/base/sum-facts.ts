@@ -1,4 +1,10 @@
-/** Finds the increment that has left its bounds, because the store's refusal has only a code. */
+/**
+ * Finds the increment that has left its bounds, because the store's refusal has only a code.
+ *
+ * If a sum would pass its `min` or `max`, the store refuses the whole transaction with `number_below_min` or
+ * `number_above_max`. The client and the binding use these functions to add the key, the amount and the bound to that
+ * error's `facts`.
+ */
 
 import { bytesOf, textOf } from "./bytes.ts";
 import type { IncrementOperation, Txn, TxnResult } from "./types.ts";

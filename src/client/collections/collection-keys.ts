@@ -1,4 +1,10 @@
-/** Translates between the keys of a collection and those of the store. */
+/**
+ * Translates between the keys of a collection and those of the store.
+ *
+ * A collection's key `42` is stored as its prefix and that key, such as `orders/42`. The store sorts keys as bytes, so
+ * `9` would come after `10`. With `keyType: "number"`, numbers are therefore padded to 16 digits. `Collection` uses
+ * this class for single keys, and for the ranges of lists and watches.
+ */
 
 import { invalid, warnOfCollection } from "../base/arguments.ts";
 import { RaftError } from "../base/errors.ts";

@@ -1,8 +1,13 @@
 /**
  * Converts between the values of a schema and their stored JSON.
  *
- * The input may hold a secret that the schema removes, so the JSON derives from the output alone. Each read passes that JSON
- * through the schema again, so a write first proves that this gives the same output.
+ * A collection validates each value with the user's Standard Schema, such as one of Zod. A schema turns an input into
+ * an output, and may strip, fill or convert fields on the way. `Collection` calls `encode` for a write, and `decode`
+ * for a read.
+ *
+ * The input may have a secret that the schema removes, so the stored JSON is derived from the output alone. Each read
+ * passes that JSON through the schema again. So a write first proves that this gives the same output, and is refused as
+ * "misread" otherwise.
  */
 
 import {
@@ -58,7 +63,7 @@ const unreadable =
 export class KeySchema {
   readonly #schema: StandardSchema;
   readonly #key: string;
-  /** The last output of `decode`. It shows in which fields the schema parses text into a number or a boolean. */
+  /** The last output of `decode`. It shows which fields the schema parses from text into a number or a boolean. */
   #read: unknown;
 
   constructor(schema: StandardSchema, key: string) {
@@ -108,7 +113,11 @@ export class KeySchema {
     return issues.length > 0 ? issues.map(({ path }) => path) : differences(value, output);
   }
 
-  /** A schema that parses text refuses its own output. It gets the text of such a field, if it parses that to the same value. */
+  /**
+   * Validates a value that may contain earlier output. A schema that parses `"5"` into 5 refuses the number 5 as input.
+   * So a refused field is offered again as JSON and then as text, which counts if the schema parses it back to the same
+   * value.
+   */
   async #checkParsed(given: unknown): Promise<Offered> {
     const plain = { ...(await this.#check(given)), input: given };
     if (plain.issues.length === 0) return plain;

@@ -1,4 +1,10 @@
-/** The keys below a prefix, whose JSON values have one schema. */
+/**
+ * The keys below a prefix, whose JSON values have one schema.
+ *
+ * `raft.collection(prefix, schema)` returns a `Collection`. Its methods mirror those of the client, and call them. They
+ * add the prefix to each key (`collection-keys.ts`), and pass each value through the schema (`collection-schema.ts`).
+ * `in(tx)` offers the same within a transaction.
+ */
 
 import { checkArguments, checked, invalid, warnOfCollection } from "../base/arguments.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";
@@ -36,7 +42,7 @@ type EntryUpdate = (
 
 const listOptions = [...clientListOptions.filter((name) => name !== "keysOnly"), "onInvalid"];
 
-/** Like `checked`, but leaves a key or bound that is a number or null to `CollectionKeys`. */
+/** Like `checked`, but accepts a `key`, `start` or `end` that is a number or null. `CollectionKeys` validates those. */
 function checkedKeys<Options extends object>(options: Options, known?: string[]): Options {
   const fields = fieldsOf(options);
   const numbers = ["key", "start", "end"].filter(
@@ -49,7 +55,10 @@ function checkedKeys<Options extends object>(options: Options, known?: string[])
   return fields;
 }
 
-/** If a transaction has already put the key that it updates, the lifetime to keep is that of its put. */
+/**
+ * Merges the write of an update with the transaction's earlier put of the same key. An update keeps the key's lifetime,
+ * which in this case is that of the put and not the stored one.
+ */
 function revised(earlier: types.Operation | undefined, operation: types.Operation): types.Operation {
   if (earlier === undefined || !("put" in earlier) || !("put" in operation) || operation.put.keepLease !== true) {
     return operation;

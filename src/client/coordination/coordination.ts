@@ -1,4 +1,11 @@
-/** Calls the routes of leases, locks and elections. */
+/**
+ * Calls the routes of leases, locks and elections.
+ *
+ * These functions implement the methods of `RaftClient` that make a single call, such as `grantLease`, `lock`,
+ * `renewLock` and `resign`. Locks and elections are both queues of "waiters", which are keys with a lease, and the
+ * first waiter holds the lock or leads. So they share these functions, and `words` has their differences. `withLock`
+ * and the like are in `place.ts`.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { callOptions, checkArguments, checked, invalid } from "../base/arguments.ts";
@@ -60,11 +67,15 @@ export async function timeToLive(api: Api, lease: string, options: CallOptions, 
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
-  // Another client may grant the id between two attempts.
+  // Another client may grant a lease with this id between two attempts. The idempotency key keeps a retry from revoking
+  // that one.
   await revokeOnce(api, lease, api.nextKey(), checked(options, callOptions));
 }
 
-/** Returns false if that waiter no longer existed. Servers before 0.4.0 refuse a waiter. */
+/**
+ * Revokes a lease. If a `waiter` is given, returns false if it no longer existed. Servers before 0.4.0 refuse that
+ * parameter.
+ */
 export async function revokeOnce(
   api: Api,
   lease: string,
@@ -109,7 +120,8 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
     waitMs: Number(waitMs),
     // A second request with the same lease finds the same place.
     repeatable: lease !== undefined,
-    // Only the response names a lease that the server grants. A wait ends by closing its connection instead.
+    // If the caller aborts, the server may still grant a lease, whose id is only in the response. So that response is
+    // awaited, and the lease revoked. A request that waits needs none of this, because closing its connection ends it.
     onAbandoned:
       lease !== undefined || waitMs > 0
         ? undefined

@@ -1,4 +1,15 @@
-/** Renews a lease until its work is done, and signals its loss in time. */
+/**
+ * Renews a lease until its work is done, and signals its loss in time.
+ *
+ * `withLease`, `withLock`, `withLeadership`, `withPermit` and `once` run the caller's work under a lease. If renewals
+ * fail, the store ends that lease and may give the lock to another caller. The work must have stopped by then. So a
+ * `Keeper` renews the lease after each third of its TTL, and aborts the work's signal when 85% of the TTL has passed
+ * without a successful renewal.
+ *
+ * The caller's "place", the key by which it holds the lock, the leadership or the permit, can also be deleted by
+ * another client. The keeper watches that key too. After the work, it revokes the lease, and throws if either was lost
+ * before.
+ */
 
 import type { Api, Released } from "../transport/api.ts";
 import { checkArguments, checked } from "../base/arguments.ts";
@@ -46,15 +57,17 @@ export interface KeptPlace extends KeptLease {
 
 export const defaultTtlMs = 60_000;
 /**
- * The client counts from before its request, and the store from after it. The remainder of the lease covers clock drift,
- * and gives the work time to stop.
+ * The part of the TTL after which the client treats the lease as lost. The client counts from before it sent its
+ * request, and the store from after that. The rest of the TTL covers clock drift, and gives the work time to stop.
  */
 const safeShare = 0.85;
+/** The part of the TTL after which the lease is renewed. */
 const renewedShare = 1 / 3;
+/** How often the clock is checked within one TTL. */
 const ticks = 30;
 /** The result of the work waits no longer than this for the check that its place still exists. */
 const confirmMs = 2000;
-/** Work that is shorter than this does not pay for a watch. */
+/** The watch of the place opens only after this time, so that short work does not pay for one. */
 const unwatchedMs = 100;
 
 export async function withLease<Result>(
@@ -103,7 +116,10 @@ export class Keeper {
   /** Set once the lock, leadership or permit is held. Another client can release it without revoking the lease. */
   #waiter: Waiter | undefined;
   #isWorking = false;
-  /** The calls with which this client has given up the lease or the place, while it still had them. */
+  /**
+   * The calls with which this client has itself revoked the lease or released the place, before any loss. If one of
+   * them succeeds, the missing lease is not reported as lost.
+   */
   readonly #releases: Promise<unknown>[] = [];
   readonly #api: Api;
   readonly #kept: Kept;
@@ -221,7 +237,10 @@ export class Keeper {
     return (await transact(this.#api, { if: [{ key, target: "createRevision", to: token }] }, options)).succeeded;
   }
 
-  /** Later, the lease may have expired after the work. */
+  /**
+   * Handles a lease or a place that the final check did not find. It counts as lost only within its TTL. After that, it
+   * may simply have expired once the work had ended.
+   */
   #loseIfEarly(cause?: RaftError): void {
     if (this.#renewed.elapsedMs < this.#kept.ttlMs) this.#lose(cause);
   }
@@ -247,7 +266,10 @@ export class Keeper {
     }
   }
 
-  /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
+  /**
+   * Watches the waiter's key, to notice at once if another client releases it. The next renewal would notice that too,
+   * but only after up to a third of the TTL. It remains as a fallback if this watch fails.
+   */
   async #watch(waiter: Waiter): Promise<void> {
     const { signal } = this.#stopped;
     await pause(unwatchedMs, signal);
@@ -266,7 +288,7 @@ export class Keeper {
     }
   }
 
-  /** After the work, `#release` decides. */
+  /** Marks the lease as lost, unless the work has ended. From then on `#release` decides. */
   #failed(cause?: RaftError): void {
     if (this.#isKept) this.#lose(cause);
   }

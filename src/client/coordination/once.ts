@@ -1,4 +1,12 @@
-/** Runs work for one of many callers, under a key that is empty and has a lease during the work, and then holds the outcome. */
+/**
+ * Runs work for one of many callers, under a key that is empty and has a lease during the work, and then holds the
+ * outcome.
+ *
+ * `raft.once(name, work)` first reads the key of that name. If the key has an outcome, that is returned. If it is
+ * missing, the caller tries to "claim" it, by creating it with an empty value and a lease, and then runs the work and
+ * stores the outcome in its place. If it is claimed, the caller watches it. A caller that dies loses its lease, which
+ * deletes the claim, so another caller runs the work.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checkCounts, checked, warn } from "../base/arguments.ts";
@@ -119,7 +127,7 @@ async function store(
     const error = await tryPut({ value: outcome });
     if (error === undefined) return outcome;
     const { code, facts } = error;
-    // A rate admits the whole result a moment later.
+    // After a refusal by the token's rate limit, the whole result can be stored a moment later.
     const isRate = facts["unit"] === "requests_per_second";
     if (!isRate && !isTransient(error)) {
       const value = failedOutcome(code);

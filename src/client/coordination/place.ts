@@ -1,4 +1,11 @@
-/** Runs work while the caller has a place: a lock, a leadership, a permit, or the claim of `once`. */
+/**
+ * Runs work while the caller has a place: a lock, a leadership, a permit, or the claim of `once`.
+ *
+ * A place is one caller's entry in a queue: a key that lasts as long as the caller's lease. `withLock`,
+ * `withLeadership`, `withPermit` and `once` all run `contend`. Its first request grants a lease and takes the place. If
+ * other callers are ahead, further requests wait until the place is admitted. A `Keeper` (`kept-lease.ts`) renews the
+ * lease during the wait and the work, and revokes it afterwards, which deletes the place.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checkCounts, checked } from "../base/arguments.ts";
@@ -67,7 +74,7 @@ export async function withPermit<Result>(
   return await contend(api, { kind: "permits", name, slots, endMs: endOf(waitMs) }, options, outcomes);
 }
 
-/** The option may be text from a variable. */
+/** Returns the time at which a wait of `waitMs` ends. The option may be text from a variable. */
 export function endOf(waitMs: unknown = Infinity): number {
   return Date.now() + Number(waitMs);
 }
@@ -126,7 +133,10 @@ function isUnknownRoute(error: unknown): error is RaftError {
 
 /** The requests for one place. */
 class WaiterCalls {
-  /** The client draws the id, so that it can revoke a lease whose grant got no response. Ids from 2^52 on are the store's. */
+  /**
+   * The id of the lease. The client chooses it at random, so that it can revoke a lease whose grant got no response.
+   * Ids from 2^52 on are reserved for the store.
+   */
   readonly lease = String(Number.parseInt(toHex(crypto.getRandomValues(new Uint8Array(7))).slice(1), 16) || 1);
   readonly #api: Api;
   readonly #wanted: Contender;
@@ -201,7 +211,8 @@ class WaiterCalls {
     );
     // The caller's own `fetch` may ignore the signal once the response has begun.
     if (signal.aborted) throw endedError(signal, false);
-    // A stream has no bookmark, and the stale reads of the work must include the writes of the previous holder.
+    // The stale reads of the work must see the writes of the previous holder. This response is a stream and has no
+    // bookmark that would ensure it, so the next read must get one.
     this.#api.needsBookmark = true;
     return queuePosition;
   }

@@ -1,4 +1,10 @@
-/** The loop over the pages of a list, for the client, collections and transactions. */
+/**
+ * The loop over the pages of a list, for the client, collections and transactions.
+ *
+ * A list can be awaited for its first page, or iterated for the entries of all pages. `listing` builds that object from
+ * a function that reads one page. It reads all later pages at the revision of the first, so that a loop sees one state,
+ * and ends after `maxEntries`.
+ */
 
 import { invalid, warn } from "../base/arguments.ts";
 import type { ListOptions } from "../base/types.ts";
@@ -94,8 +100,9 @@ function warnOfPassedLimit(limit: number): void {
 }
 
 /**
- * A cursor has no direction, because earlier releases must accept it, and programs turn back with it. So the client remembers the
- * latest cursors of reverse lists. That finds the mistake in development, where one process reads both pages.
+ * The latest cursors of reverse lists. A program that passes such a cursor without `reverse` silently gets earlier keys
+ * again. The cursor can't record its direction, because earlier releases must accept it, and programs turn back with it
+ * on purpose. So the client remembers these and warns, which works in development, where one process reads both pages.
  */
 const reverseCursors = new Set<string>();
 const maxReverseCursors = 32;

@@ -1,4 +1,11 @@
-/** Reads single keys and lists of keys. */
+/**
+ * Reads single keys and lists of keys.
+ *
+ * These functions implement `get`, `getMany` and `list` of `RaftClient`, and the reads of transactions. One request can
+ * read only 100 keys and return 8 MiB, so `getMany` splits a longer list into parts, and reads them all at the revision
+ * of the first. A client with `stream` reads with transactions instead, because only those stay in order with its
+ * writes.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, readOptions } from "../base/arguments.ts";
@@ -24,7 +31,10 @@ export type Listing = Promise<ListResult<ClientEntry>> & AsyncIterable<ClientEnt
 
 /** The store's limit for one request. */
 const maxGetKeys = 100;
-/** A quarter of the largest response. */
+/**
+ * After a part with fewer bytes than this, the next one has twice as many keys. It is a quarter of the largest
+ * response.
+ */
 const smallPartBytes = 2 * 1024 * 1024;
 
 const pageOptions = ["maxEntries", "pageSize", "limit", "cursor", "revision", "reverse", "delimiter", "keysOnly"];

@@ -1,4 +1,12 @@
-/** Sends writes, each of which takes effect once even if it is retried. */
+/**
+ * Sends writes, each of which takes effect once even if it is retried.
+ *
+ * `put`, `delete` and `increment` of `RaftClient` are all sent as a transaction with one operation, and their
+ * conditions become its compares (`change`). `transact` sends a transaction to `POST /txn` with an idempotency key. A
+ * client with `stream` sends it as a "line" on its WebSocket instead: one operation in JSON, as in a batch. The
+ * server's errors name paths within the transaction, so `withoutPath` rewrites them in the terms of the caller's
+ * method.
+ */
 
 import type { Api } from "../transport/api.ts";
 import {
@@ -95,8 +103,8 @@ function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult<Clien
 }
 
 /**
- * The store takes a line as a transaction of one operation. That uses up one of its 128 operations and one of its 8 levels, so
- * a transaction at one of these limits needs a request.
+ * Whether a transaction can be sent as a line. The store wraps each line in a transaction of its own, which uses up one
+ * of its 128 operations and one of its 8 levels. So a transaction at one of these limits needs a request.
  */
 function fitsLine(operation: JsonObject | null, operations = 127, levels = 7): boolean {
   if (!isObject(operation?.["txn"])) return true;

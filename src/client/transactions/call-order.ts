@@ -1,4 +1,14 @@
-/** Keeps a transaction's calls of each key in the order in which they were made, while some wait for bytes or a schema. */
+/**
+ * Keeps a transaction's calls of each key in the order in which they were made, while some wait for bytes or a schema.
+ *
+ * Suppose that a transaction calls `tx.put("a", blob)` and then, without awaiting it, `tx.get("a")`. The put must first
+ * read the blob, but the get should still see its value. So `TransactionRun` passes its calls through a queue for each
+ * key.
+ *
+ * A strict queue could deadlock, because a write may wait for the program's own code: a stream, an async schema, or the
+ * function of an update. That code may itself wait for a later read. So reads skip the queue while such a function
+ * runs, or when the calls before them make no progress.
+ */
 
 import { warn } from "../base/arguments.ts";
 import type { KeyId } from "../base/key-id.ts";
@@ -11,7 +21,10 @@ interface Queue {
   readonly hasUpdate: boolean;
 }
 
-/** Turns of the event loop. A stream or promise whose data is at hand takes fewer, so reads keep their order behind it. */
+/**
+ * The number of event-loop iterations without progress after which waiting reads go ahead. A stream or a promise whose
+ * data is already there takes fewer, so reads keep their order behind it.
+ */
 const maxIdleTicks = 8;
 const overtaken =
   "A read in a transaction did not wait for an earlier write of its key, because that write was waiting for a stream or a promise. Await the write before you read its key.";
@@ -24,9 +37,12 @@ export class CallOrder {
   readonly #checked = new Set<KeyId>();
   /** The reads that wait for earlier calls. Each is the function that ends its wait. */
   readonly #reads = new Set<() => void>();
-  /** The library's own work, which ends whatever the program does. */
+  /**
+   * The library's own pending work, such as requests. It ends whatever the program does, so waiting for it can't
+   * deadlock.
+   */
   readonly #work = new Set<Promise<unknown>>();
-  /** The turns since a call last made progress. Undefined while they are not counted. */
+  /** The event-loop iterations since a call last made progress. Undefined while they are not counted. */
   #idleTicks: number | undefined;
 
   /** The keys with calls that have not ended. */
@@ -68,8 +84,9 @@ export class CallOrder {
   }
 
   /**
-   * If no call makes progress although the library has no work, the calls wait for a promise or a stream of the program.
-   * That may in turn wait for any read, even for an earlier one, as with a loader that batches reads. So all of them go ahead.
+   * Lets all waiting reads go ahead if no call makes progress although the library has no pending work. The calls then
+   * wait for a promise or a stream of the program. That may itself wait for any of the reads, even for an earlier one,
+   * as with a loader that batches reads.
    */
   async #releaseReads(): Promise<void> {
     this.#idleTicks = 0;

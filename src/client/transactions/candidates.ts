@@ -1,4 +1,13 @@
-/** Decides whether a transaction repeats one that a token with other prefixes has committed under the same idempotency key. */
+/**
+ * Decides whether a transaction repeats one that a token with other prefixes has committed under the same idempotency
+ * key.
+ *
+ * A transaction with an idempotency key stores its result in a receipt (`receipt.ts`). Suppose that the server finds a
+ * receipt that another token has written. That token may be this caller's predecessor, and then the call is a
+ * repetition. Or it may belong to another tenant that chose the same key. If the tokens' prefixes don't settle this,
+ * the server returns the receipt as a "candidate". `optimistic.ts` then runs the function without committing, and the
+ * keys that it uses decide.
+ */
 
 import { hasCode, RaftError } from "../base/errors.ts";
 import { entryOf } from "../base/json.ts";

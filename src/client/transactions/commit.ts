@@ -45,9 +45,10 @@ export async function inCall<Result>(options: CallOptions, run: (call: Call) => 
 /**
  * Transactions that go to the store together, each with a revision of its own.
  *
- * Even a single one is a line of a batch, because the store remembers a line whose compares have failed, and does not remember
- * such a request of `/txn`. The compares may hold again later, when a turn has ended or a key has been deleted. A delayed copy
- * of the request would then take effect beside the commit of the next run.
+ * Even a single one is sent as a line of `/batch`, and not to `/txn`. The store remembers the idempotency key of a line
+ * whose compares have failed, but not that of such a request to `/txn`. The compares may hold again later, when another
+ * caller's priority key has expired or a key has been deleted. A delayed copy of the request would then take effect in
+ * addition to the commit of the next run.
  */
 export class Commit {
   readonly #lines: readonly Txn[];

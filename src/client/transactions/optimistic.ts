@@ -1,4 +1,14 @@
-/** Runs a transaction until it commits without a conflict. */
+/**
+ * Runs a transaction until it commits without a conflict.
+ *
+ * `raft.transaction(work)` takes no locks. A "run" of `work` reads at one revision and buffers its writes
+ * (`transaction.ts`). The commit sends these writes with a compare for everything that was read. If a compare fails,
+ * another write has come first, and `work` runs again.
+ *
+ * A transaction that keeps losing gets priority at the contested keys, and each commit has "guards", compares that fail
+ * while another caller has priority. With an idempotency key, the commit also stores the result in a "receipt"
+ * (`receipt.ts`), which a repeated call returns.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { callOptions, checkArguments, checked } from "../base/arguments.ts";
@@ -31,9 +41,15 @@ interface Context {
   readonly receipt: Receipt | undefined;
 }
 
-/** A nested transaction may use the operations that the outer one leaves. */
+/**
+ * A large commit is split into nested transactions of this many compares or writes. A nested one may use only the
+ * operations that the outer one leaves, so each gets half of the limit.
+ */
 const chunkLength = maxOperations / 2;
-/** Their chunks and those of the turns and the writes fit into one outer transaction. */
+/**
+ * The most keys and ranges that a transaction with writes may read. At this number, the chunks of its compares, guards
+ * and writes still fit into one outer transaction.
+ */
 const maxCompares = 3000;
 const maxGuards = 2 * maxOperations;
 
@@ -124,7 +140,7 @@ async function commit(context: Context, run: TransactionRun, recorded = ""): Pro
       `A transaction that writes can read at most ${maxCompares} keys and ranges.`,
     );
   }
-  // The turn of a range has the name of its first key. It holds back the transactions that list the same range.
+  // The priority key of a range is named after its first key. It blocks the transactions that list the same range.
   const guards = priority.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
   const compares = [...run.compares.values(), ...guards, ...(receipt?.isAbsent ?? [])];
   const [outcome] = await priority.commit([txnOf(compares, writes)]).send(api, call);

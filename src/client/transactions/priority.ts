@@ -1,10 +1,14 @@
 /**
- * Gives a transaction or update that keeps losing conflicts its turn.
+ * Gives priority to a transaction or update that keeps losing conflicts.
  *
- * A commit succeeds only if no other one has come since its read, so a distant caller loses to near ones every time. After two
- * losses it puts a turn key beside each contested key, in the entry that also reads them. Every commit requires that no other
- * caller has a turn at its keys. The first request to arrive gets a free turn, however far it has come. Turns affect only which
- * caller wins: the compares of the reads still guard each commit, so a turn may expire or be unavailable without harm.
+ * A commit succeeds only if no other one has changed its keys since its read. A caller whose round trip takes 200 ms
+ * therefore loses to callers that need 10 ms every time. So after two losses it puts a "priority key" beside each
+ * contested key, in the same request that reads those keys for its next run. Every commit has "guards", compares that
+ * fail while another caller has a priority key there. If priority is free, the first request to arrive gets it, however
+ * distant its sender is.
+ *
+ * Priority affects only which caller wins. The compares of the reads still protect each commit, so a priority key may
+ * expire or be unavailable without harm. `optimistic.ts` and `update-queue.ts` use this module.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -19,16 +23,19 @@ import { transact } from "../keys/writing.ts";
 
 const lossesBeforePriority = 2;
 const maxPriorityKeys = 16;
-/** Keys that agree in so many bytes share a turn, so that its key is never too long. */
+/** Keys that agree in this many bytes share one priority key, so that its name is never too long. */
 const maxNameBytes = 256;
-/** The turn of a caller that has died blocks the others for at most this long. */
+/** The longest TTL of a priority key, and so how long a caller that has died can block the others. */
 const maxPriorityMs = 15_000;
 const pauseStepMs = 250;
 const maxPauseMs = 3000;
 
-/** The turns of one call. */
+/** The lost conflicts and the priority keys of one call. */
 export class Priority {
-  /** False once the store has forbidden the turn keys. Before 0.4.0, a token with prefixes had no keys below `_raft/`. */
+  /**
+   * False once the store has forbidden the priority keys. Before 0.4.0, a token with prefixes had no keys below
+   * `_raft/`.
+   */
   areAllowed = true;
   losses = 0;
   readonly #api: Api;
@@ -48,22 +55,24 @@ export class Priority {
   }
 
   /**
-   * Waits after a lost conflict until the next run should begin. If that run has a turn, returns the entries of `wanted`.
+   * Waits after a lost conflict until the next run should begin. If that run has priority, returns the entries of
+   * `wanted`.
    *
-   * @param contested empty for a caller that only writes. If those took turns, they would block each other from then on
+   * @param contested the keys at which to take priority. Empty for a caller that only writes, because such callers
+   * would block each other from then on if they took it
    */
   async afterLoss(contested: readonly KeyId[], wanted: readonly KeyId[]): Promise<Reads | undefined> {
     this.losses += 1;
     this.#runMs = Date.now() - this.#startMs;
     const isDue = this.losses >= lossesBeforePriority && this.areAllowed && contested.length > 0;
-    // A caller that has lost in spite of its turn, as to a plain put, leaves time for the others.
+    // A caller that has lost in spite of its priority, for example to a plain put, pauses to leave time for the others.
     if (!isDue || this.losses > lossesBeforePriority) await this.#pause();
     const reads = isDue ? await this.#take(namesOf(contested).slice(0, maxPriorityKeys), wanted) : undefined;
     this.#startMs = Date.now();
     return reads;
   }
 
-  /** Compares that hold unless another caller has a turn at one of these keys. */
+  /** Returns compares that hold unless another caller has priority at one of these keys. */
   guards(ids: readonly KeyId[]): Compare[] {
     return (this.areAllowed ? namesOf(ids) : []).map((name) => {
       const own = this.#keys.find((key) => key.name === name)?.revision ?? 0;
@@ -71,19 +80,22 @@ export class Priority {
     });
   }
 
-  /** Returns a write that takes the turn within a commit, and a compare by which later lines see that it has happened. */
+  /**
+   * Returns a write that takes priority within a commit, and a compare by which later lines of that commit see that it
+   * has happened.
+   */
   takeInCommit(id: KeyId): { readonly take: Operation; readonly isTaken: Compare } {
     const [name, value] = [nameOf(id), this.#api.nextKey()];
     this.#keys.push({ name, value, revision: 0 });
     return { take: this.#put(name, value), isTaken: { key: priorityKey(name), target: "value", to: value } };
   }
 
-  /** Returns a commit of the lines that also ends the turns, whether the lines succeed or not. */
+  /** Returns a commit of the lines that also deletes this call's priority keys, whether the lines succeed or not. */
   commit(lines: readonly Txn[]): Commit {
     return new Commit(this.#api, [...lines, ...this.#ending()]);
   }
 
-  /** Ends the turns of a run that commits nothing. If that fails, they expire. */
+  /** Deletes the priority keys of a run that commits nothing. If that fails, they expire. */
   release(): void {
     for (const txn of this.#ending()) outlive(transact(this.#api, txn, { timeoutMs: 2000 })).catch(() => {});
   }
@@ -96,7 +108,7 @@ export class Priority {
     return success.length === 0 ? [] : [{ success }];
   }
 
-  /** Takes all turns or none, so that two callers never wait for each other. */
+  /** Takes priority at all keys or at none, so that two callers never wait for each other. */
   async #take(names: readonly KeyId[], wanted: readonly KeyId[]): Promise<Reads | undefined> {
     const value = this.#api.nextKey();
     const success = [
@@ -116,7 +128,7 @@ export class Priority {
       }
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      // The key may exceed a quota, so the caller competes without a turn. Its next read reports an outage.
+      // The priority key may exceed a quota, so the caller competes without priority. Its next read reports an outage.
       return undefined;
     }
   }

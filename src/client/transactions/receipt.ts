@@ -1,4 +1,14 @@
-/** The stored result of a transaction or update with an idempotency key. */
+/**
+ * The stored result of a transaction or update with an idempotency key.
+ *
+ * If a caller repeats `transaction` or `update` with the same `idempotencyKey`, the function must not take effect
+ * twice. So the commit also writes the result to a private key, the receipt, and requires that none exists yet. A
+ * repeated call finds it with `find`, and returns that result.
+ *
+ * The "shared key" of a receipt follows from the idempotency key alone. Two tenants may choose the same idempotency
+ * key, so the server may tell a token with prefixes to use a key of its own instead (`api/routes/receipts.ts`). It may
+ * also return "candidates", receipts of other tokens that could be this call's (`candidates.ts`).
+ */
 
 import type { Api } from "../transport/api.ts";
 import { checkCounts, invalid, warn } from "../base/arguments.ts";
@@ -54,7 +64,7 @@ export class Receipt {
   readonly #name: string;
   /** The shared key, which follows from the names alone. */
   #key: Uint8Array;
-  /** Its entry at the last lookup. */
+  /** The entry of the shared key at the last lookup. */
   #shared: ClientEntry | null = null;
   /** The shared keys of tokens with fewer prefixes, which may be making the same call. */
   #others: readonly ClientEntry[] = [];
@@ -82,7 +92,7 @@ export class Receipt {
     this.#key = updated === undefined ? companionOf(idOf(name), "result") : companionOf(updated, `updates/${name}`);
   }
 
-  /** They hold for as long as `find` would find nothing. */
+  /** The compares for the commit, which hold for as long as `find` would find no receipt. */
   get isAbsent(): Compare[] {
     const shared = [{ keyBytes: this.#key, modRevision: this.#shared?.modRevision ?? 0 }, ...this.#others].map(
       ({ keyBytes, modRevision }): Compare => ({ key: keyBytes, target: "modRevision", to: modRevision }),

@@ -1,10 +1,14 @@
 /**
  * Lets the concurrent updates of a key in one isolate share their requests.
  *
- * One caller is the sender: it reads the key, passes the value from function to function, and commits. In a Worker the callers
- * belong to different requests. A request can't use the timers, signals or responses of another, and may be canceled at any await
- * without a trace. So the callers share only data and wake each other through promises, each runs its own function, and every
- * wait for another caller has a timer.
+ * Suppose that 100 requests call `raft.update("counter", …)` at once. If each read and committed by itself, 99 would
+ * lose and start again. So they join a queue, in which one caller is the "sender". It reads the key, passes the value
+ * through the function of each waiting caller, which is a "step", and commits all steps together as a "round"
+ * (`update-round.ts`).
+ *
+ * In a Worker the callers belong to different requests. A request can't use the timers, signals or responses of
+ * another, and may be canceled at any `await` without a trace. So the callers share only data and wake each other
+ * through promises, each runs its own function, and every wait for another caller has a timer.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -20,16 +24,25 @@ import type { ClientEntry } from "../base/types.ts";
 import { type Link, type Outcome, Round, type Step } from "./update-round.ts";
 import type { BatchResult } from "../keys/writing.ts";
 
-/** A waiting caller shows this often that its request is alive. */
+/** The interval at which a waiting caller counts a "beat", by which the others see that its request is still alive. */
 const beatMs = 400;
-/** How long the others wait for a silent sender, or for a function. */
+/**
+ * How long the others wait for a sender without beats before they replace it, or for a function before they commit
+ * without it.
+ */
 const patienceMs = 1000;
-/** A round takes no further steps after this time, so that it ends within its turn. */
+/** A round takes no further steps after this time, so that it commits before its priority key expires. */
 const maxRoundMs = 500;
 const maxRoundLines = 250;
-/** A value is sent up to three times: as a write, as the next compare and as a receipt. A batch may have 8 MiB. */
+/**
+ * A round takes no further steps once its values have this size. Each value is sent up to three times: as a write, as
+ * the next compare and as a receipt. A batch may have 8 MiB.
+ */
 const maxRoundBytes = 1024 * 1024;
-/** A queue stays behind if all its callers are canceled. Beyond this number the oldest takes no new callers. */
+/**
+ * A queue is never removed if all its callers are canceled. So beyond this number, the oldest one is dropped from the
+ * map, and gets no new callers.
+ */
 const maxQueues = 1000;
 
 /** Clients share commits only if they agree in both fields, and so in their store, group, rights and author. */
@@ -44,7 +57,7 @@ const queues = new WeakMap<object, Map<string, Queue>>();
 class Queue {
   /** Why the store has not served the last sender. The callers behind it may run out of time without a request of their own. */
   failure: string | undefined;
-  /** The callers that have shown up since the last roll call. */
+  /** The callers that have proved to be alive since the last `rollCall`, by adding themselves again. */
   readonly callers = new Set<Caller>();
   sender: Sender | undefined;
   maxLines = maxRoundLines;
@@ -171,7 +184,10 @@ class Caller {
     }
   }
 
-  /** Counts beats, because the clocks of two requests need not agree. */
+  /**
+   * Whether the queue has no sender, or one that seems to be canceled. It looks for a change in the sender's beats and
+   * not at a timestamp, because the clocks of two requests need not agree.
+   */
   #lacksSender(): boolean {
     const sender = this.queue.sender?.owner;
     if (sender === undefined) return true;
@@ -215,7 +231,10 @@ class Sender {
     return this.#queue.sender === this && owner.outcome === undefined && !owner.update.call.signal.aborted;
   }
 
-  /** Reads the key unless a turn has, and opens a round with the steps of the waiting callers. */
+  /**
+   * Reads the key, unless the request that took priority has done so, and opens a round with the steps of the waiting
+   * callers.
+   */
   async #prepare(hasLost: boolean): Promise<Round<Caller> | undefined> {
     const [queue, { api, call, id }] = [this.#queue, this.owner.update];
     // The updates of one `Promise.all` join before the read.
@@ -295,8 +314,9 @@ class Sender {
   }
 
   /**
-   * If the first line is refused, the cause may be another line, which makes the whole request invalid, or the turn key. The
-   * rounds then get shorter, until the refusal is certainly that of one caller. Returns the results that count.
+   * Handles a refusal of the first line. Its cause may be another line, which makes the whole request invalid, or the
+   * priority key. The rounds then get shorter, until the refusal is certainly that of one caller. Returns the results
+   * that count.
    */
   #narrow({ writers }: Round<Caller>, results: readonly BatchResult[]): readonly BatchResult[] {
     const [queue, [first]] = [this.#queue, results];

@@ -1,4 +1,10 @@
-/** Chains the steps of several updates of a key into one commit, in which each has a revision of its own. */
+/**
+ * Chains the steps of several updates of a key into one commit, in which each has a revision of its own.
+ *
+ * `update-queue.ts` collects the concurrent updates of one key, and runs their functions in order. What one function
+ * makes of the value is a "step". A `Round` turns these steps into the lines of one batch, each of which succeeds only
+ * if the one before has. It then derives each caller's outcome from the results.
+ */
 
 import { type Commit, hasSucceeded } from "./commit.ts";
 import { RaftError } from "../base/errors.ts";
@@ -37,9 +43,9 @@ export class Round<Caller> {
   readonly commit: Commit | undefined;
 
   /**
-   * The first line requires the revision that was read. The revisions of the later lines are unknown, so each requires the value
-   * and the version that the line before leaves. Another caller may have written the same value with other metadata, so they
-   * also require a turn that only the first line takes.
+   * The first line requires the revision that was read. The revisions of the later lines are unknown, so each requires
+   * the value and the version that the line before leaves. Another caller may have written the same value with other
+   * metadata, so they also require a priority key that only the first line writes.
    */
   constructor(id: KeyId, stored: ClientEntry | null, links: readonly Link<Caller>[], priority: Priority) {
     this.links = links;

@@ -1,4 +1,13 @@
-/** The state of a client: its server, its session and its bookmark. */
+/**
+ * The state of a client: its server, its session and its bookmark.
+ *
+ * Each `RaftClient` has one `Api`, through which all its calls go. It adds an idempotency key to each write, and passes
+ * the request to `http.ts`, or to the `Pipeline` of a client with `stream`.
+ *
+ * It also keeps the "bookmark", the latest position in the group's log that a response has shown. Stale reads send it
+ * along, so that even a follower returns a state with this client's own writes. Some results arrive without a bookmark,
+ * such as those on a WebSocket. The next read is then made linearizable, to get one.
+ */
 
 import { callOptions, checked, warn } from "../base/arguments.ts";
 import { fieldsOf } from "../base/bytes.ts";
@@ -30,7 +39,10 @@ export class Api {
   readonly pipeline: Pipeline | null;
   /** Whether this client has seen more than its bookmark says, as after a write of the pipeline, whose replies carry none. */
   needsBookmark = false;
-  /** Notified when this client begins to end a lease or a place. The promise rejects unless that has ended it. */
+  /**
+   * Listeners that are notified when this client begins to revoke a lease or to leave a queue, so that a `Keeper` does
+   * not report that as a loss. `done` rejects unless that call has ended the lease or the place.
+   */
   readonly onRelease = new Set<(released: Released, done: Promise<unknown>) => void>();
   /** The number of reads in flight that will return a bookmark for such writes. */
   #marking = 0;
@@ -51,9 +63,12 @@ export class Api {
   }
 
   /**
-   * A client can outlive the history that its bookmark belongs to, when a test resets the store or an operator replaces the group.
-   * The server would then refuse its stale reads for ever. So it drops a bookmark that it has collected itself, and gets a new one
-   * from a linearizable read. The refusal of a bookmark from the options reaches the caller.
+   * Sends a read, with the bookmark if it is a stale one.
+   *
+   * A client can outlive the history that its bookmark belongs to, when a test resets the store or an operator replaces
+   * the group. The server would then refuse its stale reads for ever. So the client drops a bookmark that it has
+   * collected itself, and gets a new one from a linearizable read. The refusal of a bookmark from the options reaches
+   * the caller.
    */
   async read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     const [isCollected, startMs, given] = [this.#index > 0, Date.now(), fieldsOf(options)];
@@ -138,7 +153,7 @@ export class Api {
     this.#see(other.#index, other.bookmark);
   }
 
-  /** Responses can arrive in another order than the server sent them. */
+  /** Takes the bookmark of a response unless it is older, because responses can arrive out of order. */
   #see(index: number, bookmark: string | undefined): void {
     if (bookmark === undefined || index < this.#index) return;
     this.#index = index;

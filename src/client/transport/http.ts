@@ -1,4 +1,11 @@
-/** Sends requests to the HTTP API, and retries them where that is safe. */
+/**
+ * Sends requests to the HTTP API, and retries them where that is safe.
+ *
+ * Every call of the client that is not on a WebSocket ends in `request`. It repeats an attempt after a temporary error
+ * until the call's time is over, but only if a repetition is harmless or the attempt certainly had no effect. Once an
+ * attempt of a write may have taken effect, each later error of the call is marked as `ambiguous`. A response may also
+ * come from a proxy or a sign-in page, so the errors here distinguish those from the store's own.
+ */
 
 import { invalid } from "../base/arguments.ts";
 import {
@@ -48,7 +55,7 @@ export interface Server {
   /** Whether the caller gave no address, binding or `fetch`. */
   readonly isDefault?: boolean;
   readonly timeoutMs: number;
-  /** Whether the `timeoutMs` in a binding's props replaces that one. */
+  /** Whether the `timeoutMs` in a binding's props replaces the field above. */
   readonly usesBindingTimeout?: boolean;
   /** The maximum number of attempts of a call. */
   readonly attempts: number;
@@ -75,8 +82,9 @@ export interface ApiRequest {
   /** How long the server waits on purpose. */
   readonly waitMs?: number | undefined;
   /**
-   * For a request that the caller undoes after an abort. Closing the connection would not call it back, so the signal then ends
-   * only the call. This function gets the attempt that is still under way, with its body if it succeeds.
+   * Set it for a request whose effect the caller undoes after an abort. Closing the connection would not stop the
+   * server, and would lose the response. So the signal then ends only the call, and this function gets the attempt that
+   * is still under way, which resolves with its body if it succeeds.
    */
   readonly onAbandoned?: ((attempt: Promise<string | undefined>) => void) | undefined;
 }
@@ -91,7 +99,10 @@ export interface ApiResponse {
 /** The address of requests over the binding `Raft`. No request from the internet has this host (RFC 6761). */
 export const bindingUrl = "https://raft-binding.invalid";
 
-/** A client cannot read props. With this header it asks the binding to apply its `timeoutMs`, and to name it in a failure. */
+/**
+ * A client can't read the props of its binding. With this header it asks the binding to apply their `timeoutMs`, and to
+ * return that value in the same header of a failure.
+ */
 export const bindingTimeoutHeader = "x-raft-binding-timeout";
 
 const firstPauseMs = 50;
@@ -135,7 +146,8 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
     }
     if (!mayRepeat || Date.now() >= endMs - delayMs - returnMs) throw withAmbiguity(reported, ambiguous);
     await pause(delayMs, signal);
-    // With this header the server keeps the retry from a successor of its group.
+    // With this header the server refuses the retry if the group has been deleted and created again since the first
+    // attempt.
     if (ambiguous) sent = { ...sent, headers: { ...sent.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
     // A busy machine ends a pause late.
     if (Date.now() >= endMs) throw withAmbiguity(reported, ambiguous);
@@ -165,7 +177,10 @@ export async function withAdvice<Result>({ url, isDefault }: Server, call: () =>
   }
 }
 
-/** Reads the error of a line of a batch or a stream. A refusal before the log does not rule out an earlier attempt. */
+/**
+ * Reads the error of a line of a batch or a stream. If a repeated line is refused before it reaches the log, an earlier
+ * attempt may still have taken effect, so the error is ambiguous.
+ */
 export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
   if (typeof json["code"] !== "string") throw new TypeError("unknown result");
   const error = errorOf(json);

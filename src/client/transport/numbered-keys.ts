@@ -1,4 +1,9 @@
-/** Numbers the idempotency keys of all clients of a program, because the store keeps successive keys in one row. */
+/**
+ * Numbers the idempotency keys of all clients of a program, because the store keeps successive keys in one row.
+ *
+ * The client gives each write an idempotency key, which the store must remember. A random key for each write would cost
+ * a row each. So the keys of a "series" share a random name and count up, as in `NAME-1` and `NAME-2`.
+ */
 
 import { toHex } from "../base/bytes.ts";
 import type { Server } from "./http.ts";

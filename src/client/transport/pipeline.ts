@@ -1,4 +1,13 @@
-/** Pipelines commands in order over one WebSocket. */
+/**
+ * Pipelines commands in order over one WebSocket.
+ *
+ * A client with the option `stream` passes its calls to a `Pipeline`. It sends each as a line of JSON without waiting
+ * for earlier results, and the server responds in the same order. The lines belong to a session, which makes their ids
+ * idempotency keys, so the unanswered ones can safely be sent again after a reconnection.
+ *
+ * Some calls can't be a line, such as a copy or a write with its own idempotency key. They wait in the same queue, and
+ * are sent as HTTP requests when they reach its front. All calls are sent that way if no WebSocket can be opened.
+ */
 
 import { endedError, errorOf, isAccessLost, isUnserved, RaftError } from "../base/errors.ts";
 import { type CallOptions, decoded, jsonWith, lineError, request, type Server, withAmbiguity } from "./http.ts";
@@ -6,20 +15,28 @@ import { type JsonObject, jsonText } from "../base/json.ts";
 import { Limit, pause, timeoutOf } from "../base/limit.ts";
 import { hasSockets, openSocket, type Socket } from "./socket.ts";
 
-/** The server accepts 1,000 pending commands, in 8 MiB. */
+/** The most commands and characters in flight. The server accepts 1,000 pending commands, in 8 MiB. */
 const maxPending = 900;
 const maxPendingChars = 2 * 1024 * 1024;
 const maxMessageChars = 256 * 1024;
-/** The server closes the WebSocket for a longer message, but refuses a request with an error. */
+/**
+ * A longer command is sent as a request. The server refuses that with an error, whereas it would close the WebSocket.
+ */
 const maxLineChars = 4 * 1024 * 1024;
 const retryMs = 200;
-/** If no WebSocket has ever opened, and requests succeed this often, a proxy is blocking WebSockets. */
+/**
+ * If no WebSocket has ever opened although this many requests have succeeded, a proxy is blocking WebSockets, and the
+ * client stops trying.
+ */
 const maxRefusals = 3;
 
 /** The two transports of a call: a line of the stream, or a request. */
 export interface Transports<Result> {
   readonly writes: boolean;
-  /** Missing or null if only a request can carry the call. If it is missing, such requests in a row go side by side. */
+  /**
+   * The call as a line. It is null or missing if only a request can carry the call. With null that request is sent
+   * alone, and consecutive calls without this field are sent concurrently.
+   */
   readonly line?: { readonly operation: JsonObject; decode(reply: JsonObject): Result } | null | undefined;
   request(options: CallOptions): Promise<Result>;
 }
@@ -152,7 +169,10 @@ export class Pipeline {
     else if ((await this.#request(1)) && this.#refusals !== null) this.#refusals += 1;
   }
 
-  /** A refused WebSocket does not report its cause, and no pause helps a token that has ended. */
+  /**
+   * Pauses before the next attempt to connect. A refused WebSocket does not report its cause, so a plain request first
+   * checks whether the token is still valid. If it is not, waiting would not help, and the writes in doubt fail.
+   */
   async #awaitAccess(): Promise<void> {
     const wanted = { method: "GET", path: "/stream", writes: false, repeatable: false } as const;
     try {

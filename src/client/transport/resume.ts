@@ -1,4 +1,10 @@
-/** Reads a stream of messages, and reconnects after each failure. */
+/**
+ * Reads a stream of messages, and reconnects after each failure.
+ *
+ * Watches and observers of elections wrap their connections in `resume`, so that their readers never see an outage.
+ * They provide the function that opens a connection at the right position, and this module decides when to retry and
+ * when to give up.
+ */
 
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
 import { endedError, isOfAccount, isTransient, RaftError } from "../base/errors.ts";

@@ -1,4 +1,11 @@
-/** A watch that begins with the current entries, and starts over when it can't continue without a gap. */
+/**
+ * A watch that begins with the current entries, and starts over when it can't continue without a gap.
+ *
+ * `raft.watch({ initial: true })` returns an `InitialWatch`, for a "reader" that keeps a copy of some keys, such as a
+ * cache or a page in a browser. It opens a plain watch (`watch.ts`), lists the keys at the revision where that watch
+ * starts, and then passes its changes on. If the history no longer has the next changes, it sends `reset` and lists the
+ * keys again. Each change has an id from which a later watch can resume, even in the middle of the list.
+ */
 
 import type { Api } from "../transport/api.ts";
 import { checked, invalid } from "../base/arguments.ts";
@@ -41,12 +48,15 @@ export type InitialMessage<Changed = Change<ClientEntry>> =
 type Feed = AsyncGenerator<InitialMessage | { readonly type: "created" }, void>;
 
 const pageEntries = 1000;
-/** Fewer than the operations that a transaction may have. */
+/** The number of keys that `latestOf` reads with one transaction, which is below the limit of its operations. */
 const checkedKeys = 100;
 /** Bounds the history that an id can make this watch read. A reader that has missed more gets the entries again. */
 const maxMissedChanges = 10_000;
 
-/** An id has the scope, the position in the history, and during the entries the last key. */
+/**
+ * The form of an id: the `scope`, the position in the history and, while the current entries are being listed, the last
+ * key so far.
+ */
 const idPattern = /^(\w+):([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
 
 export function isInitial(options: unknown): options is InitialWatchOptions {
@@ -190,8 +200,9 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
   }
 
   /**
-   * An id may come from a reader that can put any revision into it. A plain replay would show it values that were
-   * replaced or deleted before it had access. So a missed change counts only if it still held when the watch started.
+   * Returns those of the missed changes that were still the latest of their keys when the watch started. A reader can
+   * put any revision into its id, and a plain replay would show it values that were replaced or deleted before it had
+   * access.
    */
   private async latestOf(missed: readonly Change<ClientEntry>[]): Promise<Change<ClientEntry>[]> {
     const latest: Change<ClientEntry>[] = [];

@@ -1,4 +1,11 @@
-/** Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2). */
+/**
+ * Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2).
+ *
+ * An application's route returns `watchResponse(request, raft, { prefix })`, so that a page can follow some keys
+ * without a token for the store. The response opens a watch with `initial`, sends the current entries and then their
+ * changes, and reads only as fast as the browser does. Each connection starts from the current entries, because a
+ * visitor must not be able to ask for the history.
+ */
 
 import { invalid, warn } from "../base/arguments.ts";
 import { fieldsOf, toBase64, utf8 } from "../base/bytes.ts";

@@ -1,4 +1,10 @@
-/** Resumes a watch after each outage, without lost or repeated changes. */
+/**
+ * Resumes a watch after each outage, without lost or repeated changes.
+ *
+ * `raft.watch()` returns a `RaftWatch`. It connects over a WebSocket where it can, and otherwise reads server-sent
+ * events. Each change has an id: `7` is the end of revision 7, and `7.2` is the point after its second change. The
+ * watch remembers the last id that it has passed on, and `resume` reconnects from there whenever a connection ends.
+ */
 
 import { readQuery } from "../transport/api.ts";
 import { checked, readOptions } from "../base/arguments.ts";
@@ -15,7 +21,10 @@ import type { Change, ClientEntry, WatchMessage, WatchOptions } from "../base/ty
 type Created = { readonly type: "created"; readonly revision: number };
 type Feed = AsyncGenerator<Created | WatchMessage<ClientEntry>, void>;
 
-/** Changes of one revision that are passed on together. */
+/**
+ * The changes of one revision are buffered until it is complete, and passed on in one message. Beyond this number, they
+ * are passed on in parts.
+ */
 const maxBufferedChanges = 1000;
 
 const spanOptions = ["key", "prefix", "start", "end", "all"];
@@ -95,7 +104,10 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     this.close();
   }
 
-  /** An idle WebSocket costs nothing, and an idle stream keeps a node awake. */
+  /**
+   * Opens one connection, and yields its messages. A WebSocket is preferred, because an idle one costs nothing, whereas
+   * an idle stream of events keeps a node awake.
+   */
   private async *open(): Feed {
     const { server, end, query, id } = this;
     const start = id === undefined ? undefined : pointOf(id);
@@ -123,8 +135,10 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   }
 
   /**
-   * Revisions never decrease, so a store that is behind the reader has begun anew. The watch would wait in silence for its
-   * former revision, and throws `compacted` instead. Returns the failure if it can't tell that from a node that lags.
+   * Checks that the store has not been reset. Revisions never decrease, so a store whose revision is below one that
+   * this watch has seen has begun anew. The watch would wait in silence for that revision, so this throws `compacted`.
+   * A stale watch may merely have reached a node that lags, so it asks for the current revision. If that fails
+   * temporarily, the error is returned.
    *
    * @param created the revision with which a connection has begun
    */

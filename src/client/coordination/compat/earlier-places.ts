@@ -1,4 +1,10 @@
-/** Takes a place in several requests, at a server before 0.5.0. */
+/**
+ * Takes a place in several requests, at a server before 0.5.0.
+ *
+ * A place is a caller's entry in the queue of a lock, an election or a semaphore, or the claim of `once`. Newer servers
+ * have routes that take and await one. If a server does not know them, `place.ts` falls back to `takeInSteps`, which
+ * writes the same keys with transactions and the routes of locks.
+ */
 
 import type { Api } from "../../transport/api.ts";
 import { hold, prefixOf, type QueueKind } from "../coordination.ts";
