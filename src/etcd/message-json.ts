@@ -1,4 +1,10 @@
-/** Converts messages of etcd's API from and to JSON, as etcd's gateway does. */
+/**
+ * Converts messages of etcd's API from and to JSON, as etcd's gateway does.
+ *
+ * etcd's HTTP API is a mapping of Protocol Buffers to JSON: bytes are base64, 64-bit numbers are strings, enums are
+ * names, and fields with their default value are left out. The functions here apply those rules to any message type
+ * from `messages.ts`. `method.ts` calls them for each request and response, so the services see only typed objects.
+ */
 
 import { jsonList } from "../api/respond.ts";
 import type { AnyMessageType, EnumType, FieldType, FieldTypes, Received, Scalar, Sent } from "./schema.ts";

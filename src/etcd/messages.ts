@@ -1,4 +1,11 @@
-/** The messages of etcd's API, with etcd's names and field numbers, limited to the fields that are read or sent here. */
+/**
+ * The messages of etcd's API, with etcd's names and field numbers, limited to the fields that are read or sent here.
+ *
+ * The store offers etcd's API, so that etcd's clients can use it. Each declaration gives the fields of one message as
+ * `name: [number, type]` (`schema.ts`). The Worker reads and writes them as JSON (`message-json.ts`). The numbers are
+ * for `raftctl`, which translates gRPC with the same declarations. `Received` and `Sent` derive the TypeScript type of
+ * a message as it is read or written.
+ */
 
 import { type AnyMessageType, enumeration, lazy, message, type Received, repeated, type Sent } from "./schema.ts";
 
@@ -81,7 +88,10 @@ export const deleteRangeResponse = message("DeleteRangeResponse", {
 });
 export type DeleteRangeResponse = Sent<typeof deleteRangeResponse>;
 
-/** `target` selects the operand. Clients that send all operands, with defaults for the others, mean that one. */
+/**
+ * `target` selects the operand that counts. The operands are not declared as exclusive, because some clients send all
+ * of them, with defaults for the unused ones.
+ */
 export const compare = message("Compare", {
   result: [1, enumeration("CompareResult", ["EQUAL", "GREATER", "LESS", "NOT_EQUAL"])],
   target: [2, enumeration("CompareTarget", ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"])],

@@ -1,4 +1,10 @@
-/** Declarations of the methods of etcd's API: request type, response type, and unary or streaming. */
+/**
+ * Declarations of the methods of etcd's API: request type, response type, and unary or streaming.
+ *
+ * `methods.ts` wraps each handler with `unary`, `oneToMany` or `manyToMany`, after gRPC's kinds of methods. The wrapper
+ * converts between JSON and the typed messages. So `routes.ts` can run any method without knowing its types, and the
+ * handlers never see JSON.
+ */
 
 import type { Call } from "./call.ts";
 import { readMessage, toJson, writeMessage } from "./message-json.ts";

@@ -1,4 +1,10 @@
-/** Converts between messages of etcd's KV service and operations of the store. */
+/**
+ * Converts between messages of etcd's KV service and operations of the store.
+ *
+ * The store's operations are modelled on etcd's, so most fields map directly. The `read…` functions convert a request
+ * of `services/kv.ts`. They also make the checks that etcd makes before it reads any key, with etcd's exact error
+ * texts, because clients compare those. The other functions build etcd's responses from the store's results.
+ */
 
 import { mapList } from "../bytes/lazy-list.ts";
 import { maxReadOperations } from "../kv/codec.ts";
@@ -80,7 +86,10 @@ export function readTxn(request: TxnRequest): TxnOperation {
   return txnWithin(request, { operations: maxOperations, depth: 1, total: { left: maxReadOperations } });
 }
 
-/** A nested transaction may use what the longest list of the outer one leaves. */
+/**
+ * The limits that remain for a transaction. A nested one may use the operations that the longest list of the outer one
+ * leaves.
+ */
 interface Budget {
   readonly operations: number;
   readonly depth: number;

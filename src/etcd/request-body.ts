@@ -1,4 +1,13 @@
-/** Reads JSON from request bodies: one document, or a stream of them. */
+/**
+ * Reads JSON from request bodies: one document, or a stream of them.
+ *
+ * A "document" is one JSON object, which is one message of etcd's API. Most methods have a single one as their body
+ * (`readDocument`). A client of `watch` or `lease/keepalive` keeps its request open and sends one after another, over
+ * HTTP or a WebSocket, so `DocumentReader` splits them while they arrive.
+ *
+ * Such a stream can stay open for hours, and thousands can be open. So what each one retains is reserved from the
+ * isolate's memory budget, as a "share" (`support/memory.ts`).
+ */
 
 import { readText, textChunks } from "../api/body/body-text.ts";
 import { countMarks, objectBytes } from "../bytes/json-limits.ts";
@@ -10,12 +19,15 @@ import { isolate, smallBytes } from "../support/memory.ts";
 import { pause, YieldPoints } from "../support/time.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
-/** etcd takes 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
+/** The limit of one message. etcd accepts 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
 export const maxDocumentBytes = (2 * 1024 + 128) * 1024;
 
-/** Each object becomes a message with all its fields and byte arrays, and then an operation or a comparison. */
+/**
+ * The estimated memory for each JSON object in a body. It becomes a message with all its fields and byte arrays, and
+ * then an operation or a comparison.
+ */
 const messageBytes = 640;
-/** A request with more is refused before it waits for anything. */
+/** The count of objects stops here. A request with more is refused as invalid before it waits for anything. */
 const maxCountedMessages = 16_384;
 
 function builtBytesOf(text: string): number {
@@ -50,13 +62,20 @@ async function textOf(request: Request): Promise<string> {
   return text.trim() === "" ? "{}" : text;
 }
 
-/** The requests of usual clients take no share. */
+/** A stream that retains no more than this needs no share, which covers the requests of usual clients. */
 const freeBytes = 4 * 1024;
-/** As bytes, as a text of two bytes a character, and as the strings that are parsed from it. */
+/**
+ * The memory for each character of a request: it exists as bytes, as a text of two bytes a character, and as the
+ * strings that are parsed from it.
+ */
 const textCopies = 5;
 const bytesPerValue = 64;
 
-/** Code that waits on a stream still refers to the last request in each of its forms. So the largest one counts until the end. */
+/**
+ * Accounts for the memory that a stream retains of its requests. While the stream waits for the next one, its suspended
+ * code still refers to the last request in each of its forms. So the largest request so far counts until the stream
+ * ends.
+ */
 class KeptRequest {
   private readonly share = isolate.memory().share("retained");
   private largestBytes = 0;
@@ -117,9 +136,12 @@ function refuse(error: unknown): never {
 /** How much of an invalid message is searched for its error. */
 const maxShownLength = 1000;
 
-/** Short, because the documents of a piece take many times its length. */
+/**
+ * A chunk is parsed in pieces of this many characters. They are short, because the parsed documents take many times the
+ * memory of their text.
+ */
 const pieceLength = 512;
-/** The work for a document beside its text, in characters. */
+/** The fixed cost of parsing one document, in characters, for deciding when to yield to other requests. */
 const documentWork = 32;
 
 const openingBrace = 0x7b;

@@ -1,4 +1,10 @@
-/** Declares message types once for JSON, Protocol Buffers and the compiler. */
+/**
+ * Declares message types once for JSON, Protocol Buffers and the compiler.
+ *
+ * `messages.ts` describes each message of etcd's API with the functions here, such as
+ * `message("PutRequest", { key: [1, "bytes"] })`. The result is plain data, which the codecs for JSON and for gRPC
+ * interpret. `Received` and `Sent` compute the matching TypeScript types from the same declaration.
+ */
 
 /**
  * Field types with their Protocol Buffers names. 64-bit numbers are read as bigints, because a double would lose

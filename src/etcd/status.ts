@@ -1,4 +1,10 @@
-/** The errors of etcd's API: gRPC codes, HTTP statuses and texts. */
+/**
+ * The errors of etcd's API: gRPC codes, HTTP statuses and texts.
+ *
+ * etcd's clients decide by the code, and often by the exact text, whether to retry, to authenticate again or to give
+ * up. So `statusOf` translates each error of the store into the one that etcd would return. It must also keep a write
+ * whose outcome is unknown from looking like a refusal.
+ */
 
 import { ApiError, type ErrorCode, logBug } from "../cluster/base/errors.ts";
 

@@ -36,7 +36,10 @@ export async function lineStream(serve: Serve, headers: HeadersInit, gone: Abort
   return new Response(body.readable, { headers });
 }
 
-/** What a stream takes with its free messages and one call under way. */
+/**
+ * The estimated memory of an open stream, with one call under way and with the small messages that are not counted
+ * separately.
+ */
 const streamBytes = 20 * 1024;
 
 /** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */

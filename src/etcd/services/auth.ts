@@ -1,4 +1,7 @@
-/** etcd's Auth service without its users and roles: who a caller is, and whether users can authenticate. */
+/**
+ * etcd's Auth service, apart from the management of users and roles: authenticates callers, and enables or disables
+ * authentication.
+ */
 
 import { apiToken } from "../../api/auth/auth.ts";
 import type { Access } from "../../cluster/access/access.ts";

@@ -1,4 +1,11 @@
-/** Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document. */
+/**
+ * Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document.
+ *
+ * etcd has no paging by size: a client such as Kubernetes may ask for a whole prefix, and expects one response. A node
+ * returns at most 8 MiB, so `kv.ts` calls `largeRange` after `answer_too_large`. A first query, the "outline", fixes
+ * the revision and the count. For a range in the order of its keys, the pages are then simply listed. For any other
+ * order, the outline also has the sorted keys, and their values are read page by page.
+ */
 
 import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";
 import { decodeParts, encodeParts } from "../../bytes/parts.ts";
@@ -43,7 +50,8 @@ export async function largeRange(
   const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, packed(outline), options);
   const start = writeMessage(rangeResponse, { header: header(call, outline) }).slice(0, -1);
   const parts = documentOf(start, pages, outline.range.count);
-  // The memory of later pages counts only if the request has one when it responds.
+  // The first page is read before the response begins. The memory of later pages is counted only if the request has a
+  // node's answer at that moment.
   const first = await parts.next();
   return new ReadableStream({
     start: (controller) => controller.enqueue(encoder.encode(first.value ?? "")),
@@ -110,7 +118,10 @@ function listOf({ key, rangeEnd, sortOrder, keysOnly, revision }: RangeOperation
   return { kind: "list", ...span, reverse: sortOrder === "descend", limit: maxPageItems, keysOnly, revision };
 }
 
-/** The sorted keys of each page. As items they would take many times as much, until the client has the last page. */
+/**
+ * The sorted keys of each page, in encoded form. They are retained until the client has the last page, and as objects
+ * they would take many times the memory.
+ */
 interface Outline {
   readonly pages: readonly Uint8Array[];
   readonly more: boolean;
@@ -120,10 +131,13 @@ function packed({ range: { items, more } }: Found<"range">): Outline {
   return { pages: Array.from(pagesOf(items), (page) => encodeParts(page.map(({ key }) => key))), more };
 }
 
-/** Longer than the time between two checks for slow clients. */
+/**
+ * How long a refused request still counts as waiting for memory. It is longer than the interval of the checks for slow
+ * clients, so that one of those checks notices it.
+ */
 const wantedMs = 1000;
 
-/** In another order. */
+/** Yields the pages of a range that is not sorted by key. */
 async function* sortedPages(
   call: Call,
   { revision }: RangeOperation,
@@ -132,7 +146,8 @@ async function* sortedPages(
 ): Pages {
   const share = isolate.memory().share("outlines");
   const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
-  // A wait would hold an answer that the pages of others need. After the refusal, slow clients are broken off.
+  // The request does not wait for this memory, because it would retain an answer meanwhile whose memory the pages of
+  // other requests need. After its refusal, slow clients are cut off.
   if (!share.fits(outlineBytes) && !share.tryTake(outlineBytes, wantedMs)) throw outOfMemory();
   share.hold(outlineBytes);
   if (call.target.memory instanceof RequestMemory) call.target.memory.holdSource(share);

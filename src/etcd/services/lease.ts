@@ -1,4 +1,10 @@
-/** etcd's Lease service. */
+/**
+ * etcd's Lease service.
+ *
+ * These are the handlers that `methods.ts` lists for leases. Most map to one command or query of the store, and convert
+ * between etcd's seconds and the store's milliseconds. `keepAlive` serves a stream, and joins the renewals that arrive
+ * together into one command.
+ */
 
 import { mapList } from "../../bytes/lazy-list.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
@@ -41,9 +47,12 @@ export async function revoke(call: Call, request: Request): Promise<{ readonly h
 
 /** The most renewals in one command. */
 const maxRenewals = 1000;
-/** A renewal as a request, in its command, and as a response. */
+/** The memory of one renewal: as a request, in its command, and as a response. */
 const renewalBytes = 512;
-/** The most concurrent renewals of a caller with rights to some keys. Each needs two reads, and a node takes at least 128. */
+/**
+ * The most concurrent renewals for a caller that may write only some keys. The check of its rights needs two reads for
+ * each lease, and a node accepts at least 128 reads at a time.
+ */
 const maxCheckedRenewals = 50;
 
 /**
@@ -67,7 +76,10 @@ export async function keepAlive(
 
 type Renewal = Sent<typeof leaseKeepAliveResponse>;
 
-/** A refusal would concern all leases of a command, so each lease has its own. Its repeated renewals share that one. */
+/**
+ * Renews each lease with a command of its own, because one forbidden lease would get a common command refused for all.
+ * Repeated renewals of one lease share its command.
+ */
 async function* renewEach(call: Call, ids: readonly LeaseId[]): AsyncGenerator<Renewal> {
   const unsent = [...new Set(ids)];
   const settled = new Map<LeaseId, PromiseSettledResult<Renewal[]> | undefined>();

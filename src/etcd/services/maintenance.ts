@@ -1,4 +1,10 @@
-/** etcd's Maintenance service. */
+/**
+ * etcd's Maintenance service.
+ *
+ * These are the handlers behind commands such as `etcdctl endpoint status`, `alarm list`, `move-leader` and
+ * `snapshot save`. They present a group as an etcd cluster, with each node as a member. A snapshot is not etcd's
+ * database file: it has all keys at one revision as lines of JSON.
+ */
 
 import { type Found, foundIn } from "../../cluster/base/answers.ts";
 import { internalPath } from "../../protocol/calls.ts";
@@ -101,14 +107,20 @@ async function storeStatus({ cluster, target }: Call, nodes: Partial<NodeQuery> 
   return foundIn("status", await cluster.queryNodes(target, { ...nodes, query, consistency: "stale" }));
 }
 
-/** After a larger page the next one has half as many keys, after a much smaller one twice as many. */
+/**
+ * The size that a page of a snapshot aims for. After a larger page the next one has half as many keys, and after a much
+ * smaller one twice as many.
+ */
 const goodPageBytes = 1024 * 1024;
 const maxPageKeys = 1000;
 /** How long a client may take for one message while other snapshots wait. */
 const maxMessageMs = 30_000;
 const encoder = new TextEncoder();
 
-/** A compaction beyond its revision ends the snapshot with an error, so it is incomplete. */
+/**
+ * Streams all keys at one revision. If that revision is compacted meanwhile, the stream ends with an error, and the
+ * snapshot is incomplete.
+ */
 export async function snapshot(call: Call, _: unknown, send: Send<Sent<typeof snapshotResponse>>): Promise<void> {
   let wait: { readonly deadline: Deadline; readonly reject: (error: Error) => void } | undefined;
   const onRenewal = (share: Share): void => {

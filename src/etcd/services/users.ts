@@ -1,4 +1,11 @@
-/** The users and roles of etcd's Auth service. */
+/**
+ * The users and roles of etcd's Auth service.
+ *
+ * These handlers serve `etcdctl user …` and `etcdctl role …`. A user has a password and roles, and a role has
+ * permissions for ranges of keys. All users and roles of a group are one record in the system group. So each change is
+ * a function from the old record to the new one, which `changeUsers` applies. The errors have etcd's exact texts,
+ * because clients compare them.
+ */
 
 import { requireRole } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
@@ -38,7 +45,7 @@ export async function changeUsers(
 ): Promise<HeaderResponse> {
   const { group, access } = call.target;
   const system = systemTargetFor(call.target, (present) => requireRole(present, "admin", "change users and roles"));
-  // First, so that a group exists before it has users.
+  // The group is called first, which creates it if necessary, so that it exists before it has users.
   const response = await onlyHeader(call);
   try {
     await editUsers(new StoreClient(call.cluster, system), group, (before) => {
@@ -172,7 +179,8 @@ export function revokePermission(
 /** Users may read the roles that they have. */
 export async function getRole(call: Call, { role }: RoleName): Promise<Sent<typeof messages.roleGetResponse>> {
   const { access, group } = call.target;
-  // Before the read, which may create the group: only a user has roles of its own.
+  // Only a user has roles of its own, so any other caller must be an admin. That is checked before the read, which may
+  // create the group.
   if (access?.scope !== scopeOfUser(group, access?.name ?? "")) requireRole(access, "admin", "read other roles");
   const { users, ...response } = await read(call);
   const own = users.users.find(({ name }) => access?.scope === scopeOfUser(group, name));
@@ -193,7 +201,7 @@ export async function listRoles(call: Call): Promise<Sent<typeof messages.roleLi
 
 async function read(call: Call): Promise<HeaderResponse & { readonly users: GroupUsers }> {
   const { authorizer, target } = call;
-  // First, so that the request does not keep a record while it waits for its group.
+  // The group is called first, so that the request does not retain the record of users while it waits for that.
   const response = await onlyHeader(call);
   return { ...response, users: (await authorizer.users.read(target.group, target)) ?? noUsers };
 }
@@ -245,7 +253,10 @@ function invalidManagement(): StatusError {
   return invalidArgument("etcdserver: invalid auth management");
 }
 
-/** A script whose variable was never set must not open a user to everybody. */
+/**
+ * Refuses an empty password. It may come from a variable that was never set, and would let any caller sign in as that
+ * user.
+ */
 function requirePassword(password: string): string {
   if (password === "") throw invalidArgument("etcdserver: password is empty");
   return password;

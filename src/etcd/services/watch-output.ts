@@ -1,4 +1,9 @@
-/** Keeps the fragments of a revision together on a stream with several watches. */
+/**
+ * Keeps the fragments of a revision together on a stream with several watches.
+ *
+ * A revision with many events can be sent as several messages, which etcd calls fragments. All watches of a
+ * `WatchSession` share one stream, and send through one `WatchOutput`, which decides whose message goes next.
+ */
 
 import type { WatchResponse } from "../messages.ts";
 import type { Send } from "../method.ts";
@@ -29,7 +34,8 @@ export class WatchOutput {
   }
 
   /**
-   * @param build runs when it is the sender's turn. It returns undefined if there is nothing to send any more
+   * @param build runs when the stream is free for this sender. It returns undefined if there is nothing to send any
+   * more
    * @param times how often the response is sent
    */
   async send(sender: object, build: () => WatchResponse | undefined, times = 1): Promise<void> {

@@ -1,7 +1,12 @@
 /**
  * Finds a revision up to which all watches of a stream are complete, and beyond which none has sent anything.
  *
- * A round asks the nearest node about up to 33 watches, five at a time, so that many need a round trip below about 400 ms.
+ * An etcd client can ask for the progress of its whole stream, and expects one revision in the response. `WatchSession`
+ * then starts a "round" for the current revision. The round tracks the watches that are still behind it, and ends when
+ * all have caught up or its time is over.
+ *
+ * A round asks the nearest node about up to 33 watches, five at a time, so that many need a round trip below about 400
+ * ms.
  */
 
 /** A request that takes longer gets no response, as with etcd while a watch is behind. Nodes before 0.3.0 need two seconds. */

@@ -1,4 +1,14 @@
-/** The watches of one stream, identified by their ids. */
+/**
+ * The watches of one stream, identified by their ids.
+ *
+ * A client of etcd opens one stream, and creates up to thousands of watches on it. Each becomes a watch of the store,
+ * whose events are sent on that stream with the watch's id.
+ *
+ * The hard part is a progress request, which Kubernetes relies on. Its response promises that every watch of the stream
+ * has sent all events up to one revision, but the watches advance independently. So the session runs a "round"
+ * (`watch-progress.ts`): it picks a revision, "probes" the watches that are behind for events up to it, and delays
+ * later events until all have reached it. A "share" is a reservation from the isolate's memory budget.
+ */
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
@@ -20,13 +30,13 @@ import { ProgressRound } from "./watch-progress.ts";
 import { WatchSlots } from "./watch-slots.ts";
 
 const maxWatches = 10_000;
-/** The heap of an open watch without its keys. */
+/** The estimated memory of an open watch, without its keys. */
 const watchBytes = 2048;
 /** The watches of a stream take no share up to this size, so that a client with a few is never refused. */
 const freeBytes = 16 * 1024;
 /** How many requests a stream reads ahead of its responses. */
 const maxOpenRequests = 1000;
-/** A request until its response, without its keys. */
+/** The estimated memory of a request that awaits its response, without its keys. */
 const requestBytes = 4096;
 /** How many watches a round of progress asks about at a time. */
 const maxProbes = 32;
@@ -41,14 +51,17 @@ const maxProgressRequests = 1000;
 const invalidId = -1n;
 const permissionDenied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 const firstKey = new Uint8Array(1);
-/** The most memory of an incomplete revision that waits for its last event. */
+/**
+ * The most memory for the buffered events of a revision whose last event has not arrived. Beyond it, they are sent as a
+ * fragment.
+ */
 export const maxBufferedBytes = 16 * 1024 * 1024;
 
 /** A valid `create_request`. */
 interface Creation {
-  /** 0 if the server chooses it. */
+  /** The id that the client has chosen for the watch, or 0 if the server is to choose one. */
   readonly chosenId: bigint;
-  /** 0 for the next change. */
+  /** The first revision to report, or 0 for the next change. */
   readonly start: number;
   /** The memory of the open watch. */
   readonly bytes: number;
@@ -100,7 +113,7 @@ export class WatchSession {
   private readonly slots = new WatchSlots();
   /** The responses to the latest requests, in their order. */
   private readonly answers: Promise<void>[] = [];
-  /** The newest revision and position that any watch has reported. */
+  /** The header state: the newest revision and position that any watch has reported. */
   private newest: HeaderState | undefined;
   /** The newest revision of the messages that are sent, or wait only for the output. */
   private sentRevision = 0;
@@ -181,7 +194,8 @@ export class WatchSession {
     const refusal = refusalOf(request);
     if (refusal !== undefined) return this.refuse.bind(this, refusal);
     const creation = creationOf(request);
-    // An earlier request may still free the id or a place.
+    // An earlier request may still cancel a watch, and so resolve the conflict. So this one is decided only after
+    // those.
     if (this.conflictOf(creation) !== undefined) return this.create.bind(this, creation, undefined);
     const opening = this.open(creation);
     opening.catch(() => undefined);
@@ -352,7 +366,8 @@ export class WatchSession {
 
   /** A function of its own, because a loop that waits would keep its last message in memory. */
   private async passNext(watcher: Watcher): Promise<void> {
-    // The watches that have the turns may be waiting for the last fragment of this one.
+    // A watch in the middle of its fragments takes no slot, because the watches that have the slots may be waiting for
+    // its last fragment.
     const message = await watcher.watch.next(
       this.output.isOpenFor(watcher) ? undefined : () => this.slots.take(watcher),
     );
@@ -405,7 +420,7 @@ export class WatchSession {
     if (whole > 0) {
       const events = [...watcher.buffered, ...fresh.slice(0, whole)];
       watcher.buffered = [];
-      // It also ends the fragments, so that other watches get their turn between two large revisions.
+      // This message also ends a series of fragments, so that other watches can send between two large revisions.
       await this.sendResponse(watcher, revision, { events: events.map(eventOf) });
       bufferShare.release();
       this.advance(watcher, events.at(-1)?.item.modRevision ?? 0);
@@ -440,7 +455,7 @@ export class WatchSession {
     return this.sendResponse(watcher, watcher.revision, { canceled: true, cancel_reason: reason });
   }
 
-  /** Sends nothing for a watch that has ended before its turn. */
+  /** Sends a response of a watch, unless the watch ends while that waits for the output. */
   private sendResponse(watcher: Watcher, revision: number, more: WatchResponse): Promise<void> {
     if (more.canceled !== true) this.sentRevision = Math.max(this.sentRevision, revision);
     const { position } = watcher.watch;

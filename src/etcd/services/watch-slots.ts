@@ -1,4 +1,9 @@
-/** Limits how many watches of one stream have a large message in memory. */
+/**
+ * Limits how many watches of one stream have a large message in memory.
+ *
+ * A watch of a `WatchSession` takes a "slot" before it receives a large message from its node, and returns it once that
+ * is sent to the client.
+ */
 
 /** One change can concern all watches of a stream, and each gets its own copy. */
 const maxSlots = 4;
@@ -7,7 +12,7 @@ export class WatchSlots {
   private readonly holders = new Set<object>();
   private readonly waiting = new Map<object, () => void>();
 
-  /** Resolves when the watch may receive a large message. It keeps its turn until `end`. */
+  /** Resolves when the watch has a slot, and so may receive a large message. It keeps the slot until `end`. */
   async take(watch: object): Promise<void> {
     if (this.holders.has(watch) || this.holders.size < maxSlots) this.holders.add(watch);
     else await new Promise<void>((resolve) => this.waiting.set(watch, resolve));
