@@ -63,7 +63,10 @@ export function rateLimit<App extends Env = any>(options: RateLimitOptions<App>)
   };
 }
 
-/** For each request, the counts that its middlewares have used so far, each with the first `max`. */
+/**
+ * For each request, the counters that its middlewares have used so far, each with the `max` of the first one to use it.
+ * A counter is identified by its window and its name.
+ */
 const usedCounts = new WeakMap<object, Map<string, number>>();
 
 /**
@@ -83,7 +86,10 @@ function ownName(c: object, name: string, { max, windowMs, cost, sliding = false
   return `${name}#${max}`;
 }
 
-/** A visitor can cause an invalid name or cost, and a wrong token would turn the limit off for good. Neither is an outage. */
+/**
+ * Whether `failOpen` may let a request pass after this error. A visitor can cause an invalid name or cost, and would
+ * then bypass the limit. A wrong token would disable the limit permanently. So neither counts as an outage.
+ */
 function isOutage(error: unknown): error is RaftError {
   const { name, code = "" } = Object(error) as Partial<RaftError>;
   return (

@@ -1,4 +1,11 @@
-/** A driver for unstorage, the storage layer of Nitro and Nuxt. */
+/**
+ * A driver for unstorage, the storage layer of Nitro and Nuxt.
+ *
+ * An application passes `raftDriver()` to unstorage, which then stores each item under the key `base` + the item's
+ * name. The same group may have other keys: locks, sessions, or the items of another storage. `getKeys`, `watch` and
+ * above all `clear` must leave those alone. A base such as `app:` is enough for that. With a base such as `app`, which
+ * is also a prefix of `apples`, the driver marks each item in its metadata (`Namespace`).
+ */
 
 import { checked, invalid, resembles, warn } from "../client/base/arguments.ts";
 import { textOf } from "../client/base/bytes.ts";
@@ -55,7 +62,7 @@ export interface RaftDriver {
   dispose(): void;
 }
 
-/** The maximum number of keys in one read, and in one batch. */
+/** The most keys that the store accepts in one read (`maxKeys`) and in one batch (`maxWrites`). */
 const maxKeys = 100;
 const maxWrites = 1000;
 
@@ -79,7 +86,10 @@ class Namespace {
     return this.isShared ? { metadata: { unstorageBase: this.base } } : {};
   }
 
-  /** Earlier versions did not mark items, so an unmarked key may be an item. */
+  /**
+   * Returns whether a key below the base is an item of this storage. Earlier versions did not mark items, so with a
+   * shared base the owner of an unmarked key is unknown.
+   */
   ownerOf({ key, metadata }: Entry): "own" | "other" | "unknown" {
     if (this.isExclusive) return "own";
     const { unstorageBase } = (metadata ?? {}) as { readonly unstorageBase?: unknown };
@@ -97,7 +107,8 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, binding, ...connection } = own;
   if (typeof base !== "string" && !Number.isFinite(base)) throw invalid("`base` must be text.");
   if (typeof ownsPrefix !== "boolean") throw invalid("`ownsPrefix` must be true or false.");
-  // Other drivers have these names for it. Without a base, `clear` would delete the items of other storages.
+  // Other drivers call the base `prefix`, `keyPrefix` or `namespace`. If such an option were ignored, the base would be
+  // empty, and `clear` would delete the items of other storages.
   const foreign = Object.keys(connection).find(
     (name) => ["prefix", "keyPrefix", "namespace"].includes(name) || resembles(name, "base"),
   );
@@ -106,7 +117,8 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   if (binding !== undefined && (connection.url ?? connection.fetch) !== undefined) {
     throw invalid("Give either `binding`, or `url` and `fetch`.");
   }
-  // A binding that is undefined was meant for another store than the default one, as a `url` that is undefined.
+  // With `binding: undefined`, the caller meant a particular store. So the client gets `url: undefined`, which keeps it
+  // from falling back to the default store.
   const raft =
     binding === undefined
       ? connect({ ...("binding" in own && { url: undefined as never }), ...connection })

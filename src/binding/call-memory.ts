@@ -1,4 +1,14 @@
-/** Accounts for the memory of a call from another Worker. */
+/**
+ * Accounts for the memory of a call from another Worker.
+ *
+ * An RPC call to the binding `Raft` or `KvNamespace` takes its memory from the same budget as HTTP requests
+ * (`support/memory.ts`). It differs from them in two ways. Its arguments are already in memory when the method begins,
+ * so they can't wait for a reservation. And its result can't be streamed: RPC needs all of it as objects at once.
+ *
+ * So each method runs within `holdingAnswers`, which counts the open call with its arguments. It uses `withMemoryFor`
+ * before it copies a large argument into a command, and `reserveResult` before it converts many items to objects. A
+ * "share" is such a reservation.
+ */
 
 import { maxJsonBytes } from "../api/body/json-fields.ts";
 import { bodyCopies, freeBodyBytes, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
@@ -12,16 +22,19 @@ import { isolate, memoryLimitBytes, type Share, smallBytes, withShare } from "..
 import { maxArgument, measure, numberedListBytes, objectBytes } from "../support/size.ts";
 import { pause } from "../support/time.ts";
 
-/** An item as an object with its own arrays, without their content. */
+/** The memory of one item as an object with its own byte arrays, not counting their content. */
 const entryBytes = 600;
 /** A result takes no share up to this size, which is more than 100 keys have. */
 const freeBytes = 4 * smallBytes;
 
-/** Two keys and some options. A call waits for the copies of longer content (`withMemoryFor`). */
+/**
+ * Enough for two keys and some options. Up to this size, the open call also counts the later copies of its arguments.
+ * For longer content, it waits for that memory in `withMemoryFor`.
+ */
 const maxShortContentBytes = 6000;
-/** As it has arrived, a character takes one byte or two. */
+/** The estimated bytes for each character of an argument that has arrived. V8 uses either one or two. */
 const arrivedCopies = 1.5;
-/** So that any call fits into an isolate that is otherwise idle. */
+/** The most that the arguments of one call count as, so that any call fits into an isolate that is otherwise idle. */
 const maxArgumentsBytes = memoryLimitBytes / 2;
 
 /** What arguments add to an open call. Their objects exist twice: as they arrived, and with the names of the REST API. */
@@ -70,7 +83,10 @@ export async function reserveResult({ target }: StoreClient, bytes: number, isWr
   if (!(await target.memory.growAnswer(bytes)) && !isWritten) throw outOfMemory();
 }
 
-/** RPC keeps a result until its caller has it. So the changes of a watch count until the next call, or for this long. */
+/**
+ * How long the changes that a watch has returned stay counted, unless the next call comes sooner. RPC retains a result
+ * until its caller has received it.
+ */
 const deliveryMs = 2000;
 
 /** The memory of the changes that a watch returns next, or has returned last. */
@@ -95,7 +111,10 @@ export class ChangesMemory {
   }
 }
 
-/** The memory of stored JSON when it is parsed, to which no limit of shape applies. Brackets within strings count, too. */
+/**
+ * Estimates the memory that stored JSON takes once it is parsed. Unlike that of a request, its number of objects has no
+ * limit. The estimate counts opening brackets, including those within strings.
+ */
 export function parsedBytes(json: string | Uint8Array): number {
   let count = 0;
   for (const bracket of "{[") {
@@ -163,7 +182,8 @@ export async function withMemoryFor<Value>(
   const memory = Object.assign(new RequestMemory(), { use, waitMs: target.timeoutMs });
   try {
     const size = measure(argument);
-    // A waiter gives up the slot that counts the shape.
+    // A call that waits for a lock leaves the open requests, whose count includes the objects of its arguments. So they
+    // are counted here.
     const bytes = size.bytes + (use === "waiters" ? size.shapeBytes : 0);
     if (bytes > smallBytes) await admit(memory, bytes);
     else if (bodyCopies * bytes > freeBodyBytes) await memory.reserveShort(bodyCopies * bytes);

@@ -1,4 +1,10 @@
-/** Serves the requests of `connect(binding)`, with the rights that the binding's props give. */
+/**
+ * Serves the requests of `connect(binding)`, with the rights that the binding's props give.
+ *
+ * The client speaks the HTTP API even over a service binding, and the entrypoint `Raft` passes those requests to
+ * `serveClient`. They have no token. Instead, the `props` of the binding in the calling Worker's configuration can
+ * limit it to a group, a role and prefixes. Only the routes of the store and of groups are offered.
+ */
 
 import { type ApiApp, baseApp, guardRoutes } from "../api/base-app.ts";
 import { type ApiContext, boundContexts, splitPath } from "../api/group-request.ts";
@@ -36,7 +42,10 @@ export async function serveClient(
   return response;
 }
 
-/** Only shortens an attempt, because the client would not wait longer for it. */
+/**
+ * Lowers the request's `timeout` to fit the `timeoutMs` of the props. It never raises it, because the client would not
+ * wait longer.
+ */
 function withTimeout(request: Request, timeoutMs: number): Request {
   // As in the client, the rest of the time is for the response.
   const maxMs = Math.ceil(timeoutMs * 0.9);

@@ -1,4 +1,10 @@
-/** Leases, locks and elections for other Workers. */
+/**
+ * Leases, locks and elections for other Workers.
+ *
+ * These functions implement the RPC methods of the entrypoint `Raft` (`entrypoint.ts`). Each validates the caller's
+ * arguments, and calls the same code as the HTTP API. A lock or an election is a queue of "waiters", which are keys
+ * with a lease. The first waiter holds the lock or leads.
+ */
 
 import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";

@@ -1,4 +1,11 @@
-/** Typed entrypoint for other Workers, with the features of the REST API. */
+/**
+ * Typed entrypoint for other Workers, with the features of the REST API.
+ *
+ * Another Worker reaches the class `Raft` through a service binding, without a token. Usually it passes the binding to
+ * `connect()`, and the client sends its HTTP requests to `fetch`. It can also call the methods directly over RPC. Each
+ * of those runs within `#call`, which applies the binding's props, counts the call's memory, and converts errors. The
+ * work is in `reading.ts`, `writing.ts`, `watch.ts` and `coordination.ts`.
+ */
 
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { StoreClient } from "../cluster/store/store.ts";
@@ -190,7 +197,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     );
   }
 
-  // RPC reaches every method that only TypeScript calls private.
+  // These use `#`, because RPC can call a method that is only declared `private`.
   #hold(kind: "locks" | "elections", name: string, options: types.HoldOptions): Promise<types.Held> {
     const background = (work: Promise<unknown>): void => this.ctx.waitUntil(work);
     return this.#call([name, options], (store) =>

@@ -1,4 +1,11 @@
-/** The interface of Workers KV, with the consistency of this store. */
+/**
+ * The interface of Workers KV, with the consistency of this store.
+ *
+ * A Worker that was written for Workers KV can bind the entrypoint `KvNamespace` in place of its namespace, and keep
+ * its code. The methods here receive the same arguments over RPC, and read and write the keys of one group.
+ * `kv-rules.ts` validates the arguments with the limits and messages of Workers KV, and `kv-values.ts` converts the
+ * results.
+ */
 
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
@@ -122,7 +129,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     return call("GET", () => holdingAnswers(this.#store(), [options], list));
   }
 
-  // RPC reaches every method that only TypeScript calls private.
+  // These use `#`, because RPC can call a method that is only declared `private`.
   async #getOne(name: string, options: GetOptions): Promise<Single> {
     const key = this.#keyOf(nameBytes("GET", textIn(given("get", 1, name))));
     const type = typeIn(options);
@@ -190,8 +197,9 @@ function call<Value>(method: string, work: (writes: SentWrites) => Promise<Value
 }
 
 /**
- * Workers KV has only its own keys, so this leaves out all private ones, unless the prefix asks for them. They can be many, and programs often read only the first page,
- * so a second query fills the page from behind them.
+ * Lists a page without the store's private keys below `_raft/`, unless the prefix asks for them, because a namespace of
+ * Workers KV has only the user's keys. The private keys could fill a whole page, and programs often read only the first
+ * page. So a second query fills the page with the keys that follow them.
  */
 async function listUserKeys(
   store: StoreClient,

@@ -1,4 +1,10 @@
-/** Checks input as Workers KV does, and with its messages (tried with the KV of Miniflare 5 on 2026-11-21). */
+/**
+ * Checks input as Workers KV does, and with its messages (tried with the KV of Miniflare 5 on 2026-11-21).
+ *
+ * The entrypoint `KvNamespace` (`kv-namespace.ts`) replaces a namespace of Workers KV, and existing programs may rely
+ * on what that accepts and throws. So these functions copy its limits, its conversions and its error texts, even where
+ * the store would allow more. They throw a `KvError`, whose cause reaches the caller unchanged.
+ */
 
 import type { RequestMemory } from "../api/body/request-memory.ts";
 import { warn } from "../client/base/arguments.ts";
@@ -34,7 +40,9 @@ export function textIn(value: unknown): string {
   return typeof value === "string" ? value : String(modest(value));
 }
 
-/** Call it before a conversion to a text or a number, which writes out each item of a list. */
+/**
+ * Returns the value, or throws if it is huge. Call it before `String` or `Number`, which write out each item of a list.
+ */
 function modest<Value>(value: Value): Value {
   if (!isHuge(value)) return value;
   throw new KvError(new TypeError("A name or an option is far too large."));

@@ -1,4 +1,10 @@
-/** Reads for other Workers. */
+/**
+ * Reads for other Workers.
+ *
+ * These functions implement the reading RPC methods of the entrypoint `Raft` (`entrypoint.ts`). Each validates its
+ * arguments, sends one query to the group, and converts the items to the client's types. `argumentFields` renames
+ * options to the names of the HTTP API, so `maxStalenessMs` is read here as `max_staleness_ms`.
+ */
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
@@ -27,7 +33,7 @@ const nothing = new Uint8Array(0);
 
 /** The bytes of a key. Throws an `ApiError` if it is invalid. */
 export function keyOf(key: unknown): Uint8Array {
-  // Their bytes would be those of another key.
+  // UTF-8 replaces lone surrogates, so the bytes would be those of another key.
   if (typeof key === "string" && !key.isWellFormed()) throw new ApiError("invalid_key", `A key ${noSurrogates}.`);
   const bytes = bytesFrom(key);
   if (bytes !== undefined && bytes.length >= 1 && bytes.length <= maxKeyBytes) return bytes;
@@ -126,7 +132,7 @@ function cursorIn(fields: Fields): Uint8Array | null {
   return text === "" ? null : (decodeCursor(text) ?? fields.refuse("cursor", "must come from an earlier page"));
 }
 
-/** As for the first page of the client's list. */
+/** Returns the size of the page, which the options determine as they do for the first page of the client's `list`. */
 function pageSizeIn(fields: Fields): number {
   const name = fields.has("limit") ? "limit" : "page_size";
   if (!fields.has("max_entries")) return limitIn(fields, name);

@@ -1,4 +1,10 @@
-/** Translates between the names of the binding and those of the REST API, so that one reader checks the input of both. */
+/**
+ * Translates between the names of the binding and those of the REST API, so that one reader checks the input of both.
+ *
+ * An RPC caller writes `{ success: [{ put: { key, ttlMs: 5000 } }] }`, where the HTTP API has
+ * `{"then": [{"put": {"key": …, "ttl": "5000ms"}}]}`. `toRestNames` makes a copy of an argument in the second form.
+ * `callerWording` translates the names back for error messages.
+ */
 
 import { Fields, type Wording } from "../api/body/json-fields.ts";
 import { maxJsonValues } from "../bytes/json-limits.ts";

@@ -1,4 +1,11 @@
-/** Writes for other Workers. */
+/**
+ * Writes for other Workers.
+ *
+ * These functions implement the writing RPC methods of the entrypoint `Raft` (`entrypoint.ts`). They rename the
+ * caller's options to the fields of the HTTP API, such as `ifRevision` to `if_revision`, and pass them to the API's
+ * `OperationReader`. So both accept the same operations, and `callerWording` puts the caller's own names back into the
+ * error messages.
+ */
 
 import { lifetimeNames } from "../api/parse.ts";
 import { readCopy, reservePage } from "../api/routes/copy.ts";
@@ -22,7 +29,7 @@ import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
 import { argumentFields, callerWording, toRestNames, withOptions, withoutEndlessTtl } from "./rest-names.ts";
 
-/** A slash and the number of a page. */
+/** Each page of a copy appends a slash and its number to the idempotency key. This leaves space for them. */
 const maxPageSuffixLength = 8;
 const conditionFields = ["if_revision", "if_absent", "if_present"] as const;
 const writeFields = ["idempotency_key", ...conditionFields] as const;
@@ -156,7 +163,10 @@ export async function transact(
   });
 }
 
-/** After any other error, the arguments may be invalid. */
+/**
+ * Whether an increment has exceeded its `min` or `max`. Only then are the arguments used to add facts to the error,
+ * because after any other error they may be invalid.
+ */
 function isOutOfBounds(error: unknown): boolean {
   return hasCode(error, "number_below_min", "number_above_max");
 }

@@ -1,4 +1,10 @@
-/** The settings of a new store, for `raftctl init`, `raftctl add` and `withStore` alike. */
+/**
+ * The settings of a new store, for `raftctl init`, `raftctl add` and `withStore` alike.
+ *
+ * The commands write these into a Wrangler configuration, and `withStore` into a `cloudflare.config.ts`. A `Layout`
+ * names the Cloudflare region of each voter. The variables, limits and compatibility flags of the store's Worker follow
+ * from it.
+ */
 
 import { type Region, roundTripMs } from "../emulator/network/rules.ts";
 import { newestFormat } from "../settings/format.ts";
@@ -23,10 +29,16 @@ export const jurisdictions = {
   us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },
 } as const satisfies Record<string, Layout>;
 
-/** The others overlap with these, or have no objects of their own. */
+/**
+ * The regions that can serve as spares. Cloudflare's other regions overlap with these, or have no Durable Objects of
+ * their own.
+ */
 const distinctRegions: readonly Region[] = ["enam", "wnam", "weur", "eeur", "apac-ne", "apac-se", "oc"];
 
-/** The regions of the jurisdiction, or else the two unused ones that are nearest to the voters. */
+/**
+ * Returns the regions in which a repair may replace a lost node: those of the jurisdiction, or else the two unused ones
+ * that are nearest to the voters.
+ */
 export function spareRegionsOf({ regions: voters, jurisdiction }: Layout): readonly Region[] {
   if (jurisdiction !== undefined) return [...new Set(voters)];
   const isUsed = (region: Region): boolean => voters.some((voter) => region.startsWith(voter));
@@ -35,7 +47,10 @@ export function spareRegionsOf({ regions: voters, jurisdiction }: Layout): reado
   return unused.toSorted((one, other) => distanceMs(one) - distanceMs(other)).slice(0, 2);
 }
 
-/** The Free plan stores 5 GB for an account. Two shares are left for a repair and for other objects. */
+/**
+ * Returns the storage limit of each node on the Free plan, which allows 5 GB for an account. Each voter gets an equal
+ * part, and two more parts are left for a repair and for other objects.
+ */
 export function freeStoreBytes({ regions: voters }: Layout): number {
   return Math.min(1000, Math.floor(5000 / (voters.length + 2))) * 1_000_000;
 }
@@ -59,7 +74,10 @@ export function variablesFor({ layout, isFree }: Plan): Readonly<Record<string, 
 /** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
 export const storeLimits = { subrequests: 10_000_000, cpu_ms: 300_000 };
 
-/** Workers Cache also stands before `ctx.exports`. Each read of `connect()` would pass its tiers, and be billed as a request. */
+/**
+ * Disables Workers Cache for an entrypoint. That cache also applies to calls over `ctx.exports`, so each read of
+ * `connect()` would pass its tiers, and be billed as a request.
+ */
 export const uncachedEntrypoint = { type: "worker", cache: { enabled: false } };
 
 /** From this date on, a request may resolve the promise of another one, which shared calls need. */

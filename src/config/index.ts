@@ -1,4 +1,10 @@
-/** `durable-raft/config`: adds the store to a Worker in `cloudflare.config.ts`. */
+/**
+ * `durable-raft/config`: adds the store to a Worker in `cloudflare.config.ts`.
+ *
+ * Cloudflare's `cf` tool configures a Worker in TypeScript instead of a Wrangler file. A project wraps its Worker's
+ * settings in `withStore`, which adds what the store needs: the Durable Object class of its nodes, its variables,
+ * compatibility flags and limits. The values are those that `raftctl init` writes (`defaults.ts`).
+ */
 
 import { warn } from "../client/base/arguments.ts";
 import { type Region, regions as allRegions } from "../emulator/network/rules.ts";
@@ -102,7 +108,10 @@ function uncachedRaft({ cache, exports }: Worker): object {
   return cache?.enabled === true && own?.cache === undefined ? { Raft: uncachedEntrypoint } : {};
 }
 
-/** A binding must name a Worker, and a copy or preview would keep the name of production. So the variable names the export. */
+/**
+ * Returns the value of `RAFT_NODE`. A Durable Object binding must name a Worker, so a copy or a preview would keep the
+ * name of production, and use its data. So this is normally a text variable, which names the Worker's own export.
+ */
 function nodeBinding({ name, compatibilityFlags = [] }: Worker, { isPreview }: Context): object {
   const flag = compatibilityFlags.find((one) => ["disable_ctx_exports", "disallow_importable_env"].includes(one));
   if (flag === undefined) return { type: "text", value: "KeyValueNode" };

@@ -1,6 +1,11 @@
 /**
- * `durable-raft/live`: a WebSocket to a replicated object that continues after each outage, for browsers, Node 22, Deno and
- * Bun.
+ * `durable-raft/live`: a WebSocket to a replicated object that continues after each outage, for browsers, Node 22, Deno
+ * and Bun.
+ *
+ * `live(url, handlers)` connects to a route of your Worker. The object numbers the messages that it publishes, so after
+ * a reconnection the client asks for those after the last one that it has seen. If the object no longer has them, it
+ * sends its whole state instead. The client's own messages have ids too, and are sent again until they have a response,
+ * so the object receives each one once and in order.
  *
  * Stable: all that this module exports. New options and methods may be added.
  */
@@ -42,10 +47,15 @@ export class LiveError extends Error {
 
 /** A message waits this long for its response, across reconnections. */
 const responseTimeoutMs = 60_000;
-/** If the handshake has no response for this long, or none of the waiting messages has, the connection is replaced. */
+/**
+ * The connection is replaced if its handshake gets no response for this long, or if none of the pending messages does.
+ */
 const checkIntervalMs = 15_000;
 const maxMessageLength = 65_536;
-/** Further messages wait in the client. A node ends a connection with twice as many, which an outage can pile up. */
+/**
+ * The most messages that are sent without a response. Further ones wait in the client, because an outage can pile them
+ * up, and a node closes a connection with twice as many.
+ */
 const maxUnanswered = 500;
 const firstPauseMs = 200;
 const maxPauseMs = 10_000;
@@ -84,7 +94,7 @@ export class LiveConnection {
   private readonly address: URL;
   private readonly options: LiveOptions;
   private socket: WebSocket | null = null;
-  /** The last message seen. Null before the first state. */
+  /** The number of the last message from the object. Null before the first state. */
   private seen: number | null = null;
   private sent = 0;
   /** The id of the last message that the present socket has taken. */
@@ -164,7 +174,8 @@ export class LiveConnection {
   }
 
   private write(): void {
-    // Timers stand while a machine sleeps, and the object recognizes a repetition only for minutes.
+    // Timers do not run while a machine sleeps, so old messages may not have expired yet. They must not be sent again,
+    // because the object recognizes a repetition only for minutes.
     this.expire();
     const [oldest] = this.pending.keys();
     if (oldest === undefined || this.socket?.readyState !== 1) return;
@@ -174,9 +185,10 @@ export class LiveConnection {
     for (let id = Math.max(oldest, this.written + 1); id <= last; id += 1) {
       const message = this.pending.get(id);
       if (message === undefined) continue;
-      // So the node notices if it has missed the message before.
+      // If the previous message is still pending, this one names it, so that the node notices if it has missed that
+      // one.
       const text = this.pending.has(this.written) ? `{"after":${this.written},${message.text.slice(1)}` : message.text;
-      // Then it waits for the answer to that one.
+      // If that makes the message too long, it waits for the response to the previous one instead.
       if (text.length > maxMessageLength) return;
       this.written = id;
       this.socket.send(text);
