@@ -1,4 +1,14 @@
-/** Cluster time: a clock for the whole group, which each leader continues from the one before. */
+/**
+ * Cluster time: a clock for the whole group, which each leader continues from the one before.
+ *
+ * A state machine ends leases by time, and all nodes must end them at the same entry. So it may not read its node's
+ * clock. The leader instead writes a time into each entry, the entry's stamp. That can't simply be the wall clock: no
+ * client can renew a lease while the group has no leader, so an outage would end all leases.
+ *
+ * `Raft` owns one `ClusterTime`, and its roles tell it when the node leads, follows or is quiescent (idle, without
+ * heartbeats or election timers). The margin is `RaftOptions.clockMarginMs`, by which a lease ends later than its time.
+ * The next timer is the earliest time at which the state machine has something to do.
+ */
 
 import type { NodeId } from "./entry.ts";
 import type { RaftLog } from "./log.ts";
@@ -23,7 +33,10 @@ export interface QuiescentState extends KeptLeadership {
   readonly timeMs: number;
   /** The same moment on the clock of `nowMs`; on the wall clock where it is stored. */
   readonly sinceMs: number;
-  /** Beside a `round`: the host's record of the latest writes. The core does not read it. */
+  /**
+   * Only stored together with a `round`: the host's record of the latest attempts of writes (`WriteAttempts.toStore`).
+   * The core does not read it.
+   */
   readonly attempts?: unknown;
 }
 
@@ -109,7 +122,10 @@ export class ClusterTime {
   private kept: KeptLeadership = {};
   private saved: QuiescentState | false;
   private savedTime: KnownTime;
-  /** A stamp in the log. To look for a later one can cost a read. */
+  /**
+   * A cached stamp of an entry in the log, not always the last one. To look for a later one can cost a read of the
+   * storage.
+   */
   private stampMs = 0;
   /** See `skipTo`. */
   private floorMs = 0;

@@ -1,4 +1,11 @@
-/** The follower: replicates the leader's log, and starts an election when it does not hear from a leader. */
+/**
+ * The follower: replicates the leader's log, and starts an election when it does not hear from a leader.
+ *
+ * Beyond the Raft paper, a follower forwards reads to its leader, and can be quiescent: when the leader of an idle
+ * group proposes it, the follower stops its election timer, so that its Durable Object can leave memory. The leader
+ * numbers its heartbeats in rounds, by which the follower tells a delayed message from one that wakes it. A new object
+ * of this class is created for each change of role or term.
+ */
 
 import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
@@ -14,7 +21,10 @@ export class Follower implements Role {
   lastContactMs: number | null = null;
   /** When it was first heard. */
   private firstContactMs = Number.POSITIVE_INFINITY;
-  /** False for the follower as which a node starts. It does not know how long its leader has led. */
+  /**
+   * False if the node has started in this role, instead of entering it in an election. It then does not know how long
+   * its leader has led, which `refusalMs` needs.
+   */
   private readonly hasSeenElection: boolean;
   private readonly raft: Core;
   /**
@@ -179,12 +189,13 @@ export class Follower implements Role {
   }
 
   /**
-   * The last message of a leader that restarts can end this node's pre-vote. If its new instance then grants that pre-vote,
-   * it leads no more, and has given way to this node.
+   * Suppose that the leader restarts, and this node starts a pre-vote. A delayed message of the leader's former
+   * instance then makes it a follower again. If the new instance grants that pre-vote, it leads no more, and has given
+   * way to this node. So this node has to campaign again.
    */
   private showsLeaderGone({ from, term, requestId }: VoteReply, nowMs: number): boolean {
     const { options, electionTimes } = this.raft;
-    // Only a granted pre-vote reaches a role with a later term.
+    // A message with a later term has ended this role before it gets here, unless it grants a pre-vote.
     const isGrant = term > this.raft.term && electionTimes.roundTripMs(requestId, nowMs) !== undefined;
     return isGrant && from === this.leader && options.checkQuorum;
   }

@@ -1,4 +1,10 @@
-/** Tracks the hard state: the term, the vote, and the promise not to vote. */
+/**
+ * Tracks the hard state: the term, the vote, and the promise not to vote.
+ *
+ * The hard state is what a node must have stored before it replies to a peer, apart from its log. The promise serves
+ * lease reads: a follower does not vote for some time after each heartbeat, and must keep to that after a restart.
+ * `Raft.ready` passes each change to the host with `takeUnsaved`.
+ */
 
 import { assert } from "./assert.ts";
 import type { HardState, NodeId } from "./entry.ts";

@@ -58,9 +58,15 @@ export class Leader implements Role {
   private readonly changes = new PendingChanges();
   /** The rules of the last entry in the log. */
   private loggedRules: number;
-  /** Whether the next leader may find no entry that names the rules. */
+  /**
+   * Whether an empty entry has to be appended, so that the next leader finds the version of the state machine's rules
+   * in its log (see `emit`).
+   */
   private rulesMissing = false;
-  /** The end of the log when this instance continued the term of an earlier one. 0 if it was elected itself. */
+  /**
+   * The last index of the log when this leader restarted and continued its term without an election. 0 if this instance
+   * was elected itself.
+   */
   readonly resumedIndex: number;
   /** The end of the log when the host last depended on its memory (`dependOnMemory`). */
   private rememberedIndex = -1;
@@ -264,7 +270,8 @@ export class Leader implements Role {
   }
 
   emit(nowMs: number): void {
-    // Another instance may have continued this term.
+    // While the storage allows a restart in this term, another instance may have continued it. This one then sends
+    // nothing.
     if (this.quiescent && this.raft.clusterTime.isResumable) return;
     // The peer with the snapshot could lead next. Without an entry that names the rules, a node up to 0.2.0 would
     // write entries by the first rules until it has heard from every member.
@@ -441,7 +448,8 @@ export class Leader implements Role {
 
   /** Records activity. If followers may be quiescent, a heartbeat wakes them. */
   wake(nowMs: number): void {
-    // Replies from before the rest say nothing about the present, and would double the time until a cut-off leader steps down.
+    // Replies from before the quiescence say nothing about the present. If they counted, a leader that is cut off would
+    // pass its first quorum check, and take twice as long to step down.
     if (this.quiescent) this.replication.forgetActivity();
     if (!this.quiescence.onActivity(nowMs)) return;
     this.raft.clusterTime.resume(nowMs);
@@ -451,8 +459,10 @@ export class Leader implements Role {
   }
 
   /**
-   * The host has something in memory only, which matters until the log grows. So a restart must end this term. That is
-   * certain once a turn has followed, if the leader was quiescent.
+   * Prevents this term from being continued after a restart, until the log grows. The host calls it when it relies on
+   * something that it has only in memory, such as the attempts of writes that it has accepted. If the leader was
+   * quiescent, it wakes, and the next turn removes the stored round. Only then is it certain that a restart ends the
+   * term.
    */
   dependOnMemory(nowMs: number): void {
     this.rememberedIndex = this.raft.log.lastIndex;
@@ -470,7 +480,11 @@ export class Leader implements Role {
     this.quiescence.lingersUntilMs = untilMs;
   }
 
-  /** Only an active group notices an outage, and then stops the time of its leases. */
+  /**
+   * Whether the leader may propose quiescence. In a quiescent group an outage counts as time that has passed, because
+   * only an active group notices it and stops the cluster time. So the group stays active while a lease of the state
+   * machine ends soon.
+   */
   private mayQuiesce(nowMs: number): boolean {
     const { options, clusterTime } = this.raft;
     const { idleAfterMs = 0, idleWithLeases = false, keepLeader = false } = options;
@@ -478,7 +492,8 @@ export class Leader implements Role {
     if (idleWithLeases || !keepLeader) return true;
     const soonMs = clusterTime.read(nowMs) + leaseIdleTimes * idleAfterMs;
     if (clusterTime.leaseEndMs > soonMs) return true;
-    // Timers that no client may be renewing are worth only the whole idle time.
+    // This state machine can't say whether a client renews its timer. So the group waits for the whole idle time, but
+    // no longer.
     if (clusterTime.needsRenewalBy === undefined) return this.quiescence.isDue(nowMs, false);
     return !clusterTime.needsRenewalBy(soonMs);
   }
@@ -522,7 +537,10 @@ export class Leader implements Role {
 
 /** How many election timeouts, beyond the idle time, a silent peer keeps the group awake. */
 const silentPeerTimeouts = 2;
-/** A lease with more than so many idle times left outlasts a short outage, even if its time runs. */
+/**
+ * A lease ends soon if it has at most this many times `idleAfterMs` left. A longer one outlasts a short outage, even if
+ * the cluster time runs meanwhile.
+ */
 const leaseIdleTimes = 10;
 
 type EntryContent = Pick<Entry, "kind" | "data" | "change">;

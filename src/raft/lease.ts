@@ -1,4 +1,10 @@
-/** The leader's lease: the time until which a majority has promised not to vote (thesis, section 6.4.1). */
+/**
+ * The leader's lease: the time until which a majority has promised not to vote (thesis, section 6.4.1).
+ *
+ * With `RaftOptions.leaseReads`, each heartbeat asks the followers not to vote for an election timeout. While a
+ * majority keeps that promise, no other leader can be elected, so `Leader` answers reads without asking its peers. A
+ * round is one numbered heartbeat to all peers. This lease is unrelated to the leases of keys.
+ */
 
 import type { Configuration } from "./configuration.ts";
 import type { NodeId } from "./entry.ts";

@@ -1,4 +1,11 @@
-/** The replicated log: stored and unsaved entries, with the commit and the applied index. */
+/**
+ * The replicated log: stored and unsaved entries, with the commit and the applied index.
+ *
+ * The core does no I/O, so `RaftLog` only keeps the latest entries in memory, and reads older ones through the host's
+ * `LogReader`. It writes nothing: `Raft.ready` takes the unsaved and the committed entries from it, and passes them to
+ * the host. An entry's stamp is the cluster time at which the leader created it. Its rules are the version of the state
+ * machine's behaviour by which it is applied.
+ */
 
 import { assert } from "./assert.ts";
 import { type ConfigurationChange, type Entry, entryBytes } from "./entry.ts";

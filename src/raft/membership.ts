@@ -1,4 +1,9 @@
-/** Tracks the configuration in effect. */
+/**
+ * Tracks the configuration in effect.
+ *
+ * The configuration lists the group's voters and learners. `Raft` passes each applied change to this class, and asks it
+ * in `ready` whether there is a new configuration to store.
+ */
 
 import { assert } from "./assert.ts";
 import { changeConfiguration } from "./configuration-change.ts";

@@ -1,4 +1,11 @@
-/** The messages between nodes, where requests and replies are separate one-way messages. */
+/**
+ * The messages between nodes, where requests and replies are separate one-way messages.
+ *
+ * They are those of the Raft paper, with a few additions. A heartbeat is a message of its own. The leader numbers its
+ * heartbeats in rounds, and replies repeat the number, so that the leader knows when a majority last followed it. A
+ * heartbeat also carries the cluster time, which is the group's own clock, and can ask an idle follower to become
+ * quiescent, which stops its election timer.
+ */
 
 import type { Configuration } from "./configuration.ts";
 import type { Entry, NodeId } from "./entry.ts";

@@ -2,7 +2,10 @@
 
 import type { RaftOptions } from "./options.ts";
 
-/** A reading that is further ahead comes from a clock that is wrong, not from one that lags less. */
+/**
+ * The furthest that a reading may be ahead of this node's clock. Up to this, it counts as evidence that this node's
+ * clock lags. Beyond it, the other clock is taken to be wrong, and the reading is ignored.
+ */
 const maxLagMs = 15_000;
 
 /**

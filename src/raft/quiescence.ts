@@ -1,9 +1,16 @@
 /**
  * Decides when an idle group becomes quiescent: the followers first, then the leader.
  *
- * A voter whose calls arrive, but whose entries or responses are lost, keeps asking for votes, because it would otherwise
- * stay behind after the fault. Its group costs as much as an active one until the fault ends or the voter is removed. A
- * voter that is cut off while awake keeps asking too, at about 1,000 alarms an hour.
+ * Heartbeats keep every node's Durable Object in memory and are billed, even if no client uses the group. So after some
+ * time without a request, the leader proposes quiescence in its heartbeats. A follower that has the whole log then
+ * stops its election timer and says so in its reply. When all have, the leader stops its heartbeats, and the objects
+ * can leave memory. The next request wakes the group. `Leader` owns this state, and a round is one of its numbered
+ * heartbeats to all peers.
+ *
+ * Some faults keep a group awake. If a voter's calls arrive, but its entries or responses are lost, it keeps asking for
+ * votes, because it would otherwise stay behind after the fault. Its group costs as much as an active one until the
+ * fault ends or the voter is removed. A voter that is cut off while awake keeps asking too, at about 1,000 alarms an
+ * hour.
  */
 
 import type { Configuration } from "./configuration.ts";
@@ -11,7 +18,10 @@ import type { NodeId } from "./entry.ts";
 import type { Progress } from "./progress.ts";
 import { majorityReached } from "./quorum.ts";
 
-/** So many heartbeats cost about as much as to become quiescent and to wake again. */
+/**
+ * If waking needs no election, a group waits for at most this many heartbeats before it becomes quiescent. They cost
+ * about as much as becoming quiescent and waking again, so a longer wait would save nothing.
+ */
 const maxBriefHeartbeats = 6;
 
 /**
@@ -36,14 +46,17 @@ export class Quiescence {
   private awakeSinceMs: number;
   private heartbeatAtMs: number;
   private activeAtMs: number;
-  /** Since when requests have come without a pause that was worth a rest. */
+  /** When the present series of requests began. A pause of more than `maxBriefHeartbeats` heartbeats ends a series. */
   private activeSinceMs: number;
   private readonly heartbeatMs: number;
   /** The first round that proposes quiescence to the peers; null when none has. */
   private proposedInRound: number | null = null;
   private readonly quiescentPeers = new Set<NodeId>();
   private entered = false;
-  /** Until then only the whole idle time makes the group quiescent. */
+  /**
+   * Until this time the group does not become quiescent early, but only after the whole `idleAfterMs`
+   * (`Leader.linger`).
+   */
   lingersUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(idleAfterMs: number, gracePeriodMs: number, heartbeatMs: number, nowMs: number) {
@@ -79,7 +92,10 @@ export class Quiescence {
     return wasAsking;
   }
 
-  /** Called at each heartbeat. After a jump of the clock the peers have had no time to respond, nor a repair to examine them. */
+  /**
+   * Called at each heartbeat. After a jump of the clock, the peers seem to have been silent for long. But they have had
+   * no time to respond, and a repair has had none to examine them. So the wait for silent peers begins again.
+   */
   onHeartbeat(nowMs: number): void {
     if (nowMs - this.heartbeatAtMs > this.maxGapMs) this.awakeSinceMs = nowMs;
     this.heartbeatAtMs = nowMs;

@@ -1,17 +1,20 @@
 /**
  * Recognizes peers that restart again and again, by their pre-votes.
  *
- * Each new instance of such a peer would campaign before the healthy nodes. So it gets no pre-vote until it has run for an
- * election timeout.
+ * A node campaigns soon after its start, and each pre-vote that a healthy node grants restarts that node's election
+ * timer. So a peer that keeps crashing would always campaign before the healthy nodes, and none of them would ever be
+ * elected. `VoteHandler` therefore grants such a peer no pre-vote until it has run for an election timeout.
  */
 
 import type { NodeId } from "./entry.ts";
 import type { RequestVote } from "./message.ts";
 
-/** One could be a repeated or late message. */
+/**
+ * A restart shows as a request number that does not rise. A single such number could also be a repeated or late
+ * message.
+ */
 const minRestarts = 2;
 
-/** Each instance campaigns at once, and each grant restarts the timers of the others. So none of them would ever be elected. */
 export class RestartingPeers {
   private readonly peers = new Map<NodeId, { requestId: number; restarts: number; restartedAtMs: number }>();
 

@@ -1,12 +1,16 @@
 /**
  * Measures how long a peer takes to reply.
  *
- * The leader sends the resulting timeouts with its heartbeats. So on a slow network it sends fewer heartbeats, and stays
- * the leader.
+ * The leader keeps one `RoundTrips` for each peer, and adds the time of each heartbeat's reply. `ElectionTiming`
+ * derives the election timeout from the slowest voter's 99th percentile, and the leader sends it with its heartbeats.
+ * So on a slow network the leader sends fewer heartbeats, and stays the leader.
  */
 
 const sampleCount = 256;
-/** One in a hundred of those. With fewer samples as many are left out, or a single stall would lengthen all timeouts. */
+/**
+ * How many of the slowest samples the percentile ignores, which is one in a hundred of `sampleCount`. The number is the
+ * same while there are fewer samples, because otherwise a single stall would lengthen all timeouts.
+ */
 const outliers = 2;
 const minSamples = 16;
 /** The percentile is computed once per this many replies, because it needs a sort. */

@@ -1,4 +1,10 @@
-/** Decides when the leader proposes the command of the state machine's timer. */
+/**
+ * Decides when the leader proposes the command of the state machine's timer.
+ *
+ * A state machine has no clock of its own. To end a lease, for example, it names a cluster time
+ * (`StateMachine.nextTimerMs`), and the leader proposes a command when that time has come. The state shows the same due
+ * time until the command is applied. So `Leader` uses this class to propose it only once.
+ */
 
 import type { Core, Proposal } from "./core.ts";
 
