@@ -1,4 +1,10 @@
-/** Logs what a user's state machine may do, but what mostly loses data without an error. */
+/**
+ * Logs what a user's state machine may do, but what mostly loses data without an error.
+ *
+ * Two settings of a state machine work in every simple test, and fail only much later. A table that is missing from
+ * `tables` is left out of snapshots and exports. And with a low number in `rules`, older code applies newer commands
+ * after a rollback. Both can be intended, so the node starts anyway, and `NodeLifecycle` only has a warning logged.
+ */
 
 import { firstGuardedRules } from "../raft/entry.ts";
 import { machineTables } from "../sql/definitions.ts";

@@ -1,4 +1,13 @@
-/** Starts, stops and deletes the node that a Durable Object stores. */
+/**
+ * Starts, stops and deletes the node that a Durable Object stores.
+ *
+ * A Durable Object can be empty, contain a node, or be marked as deleted, and the platform can construct it anew before
+ * any event. So `ReplicatedObject` calls `resume` for each event, which returns the running node or builds it from the
+ * storage. `build` connects the `Node` with the platform: SQL, the alarm, and calls to other objects.
+ *
+ * An instance is one start of the object. If the last instances have crashed, the node begins with a pause, in which it
+ * takes no part in its group.
+ */
 
 import { clockMarginMsOf, readTiming } from "../settings/timing.ts";
 import { type Env, hintById, readLogLimits, readMembers, readStoreLimit } from "../env.ts";
@@ -230,12 +239,13 @@ export class NodeLifecycle {
     const sql = sqlStorage.counted(statements);
     const deploymentBytes = readStoreLimit(env);
     const size = storeSizeOf(name, storage.sql, () => {
-      // The group's limit must not keep a node from its snapshot: it may have missed a raise, or the state may exceed it.
+      // The limit is the deployment's, or the group's own if that is lower. But the group's limit must not keep a node
+      // from receiving its snapshot: the node may have missed a raise, or the leader's state may exceed the limit.
       const { bytes = 0, limit = 0 } = calls.sizes.of(this.running?.node.driver.raft.leader ?? "", Date.now()) ?? {};
       const neededBytes = bytes > limit ? 2 * bytes : limit;
       return Math.min(deploymentBytes, Math.max(membership.settings.maxBytes ?? Infinity, neededBytes));
     });
-    // After the measurement, because it may delete what has filled the disk.
+    // The size is measured first, because this may delete the snapshot that has filled the disk.
     const snapshots = host.createSnapshots(sql);
     const stored = crash === null ? opened : { ...opened, log: startAfter(crash, sqlStorage, snapshots, opened.log) };
     const timing = readTiming(env);

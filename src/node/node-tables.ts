@@ -1,4 +1,13 @@
-/** The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing. */
+/**
+ * The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing.
+ *
+ * All objects of the binding have the same class, and any call creates one, even a mere question to a wrong name.
+ * `NodeLifecycle` uses this class to find out what an object contains, without creating tables in an empty one.
+ *
+ * A deletion leaves a mark, because an empty object would begin the group again at its next call. The mark has the
+ * group's epoch, a number that tells it from later groups of the same name. The object also keeps the location hint
+ * with which it was created, because it never moves.
+ */
 
 import { epochOf } from "../protocol/membership.ts";
 import { type Configuration, isJoint, members } from "../raft/configuration.ts";
@@ -38,7 +47,10 @@ export class NodeTables {
     return this.tables;
   }
 
-  /** Null if there are no tables. A question must not create any: no deletion would know of this object. */
+  /**
+   * Null if there are no tables. A call that only asks must not create any, because no deletion of the group would know
+   * of this object.
+   */
   existing(): Tables | null {
     return this.tables ?? (this.deletedEpoch === null && this.has("raft_state") ? this.open() : null);
   }

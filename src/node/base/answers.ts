@@ -1,4 +1,11 @@
-/** Builds a node's HTTP responses to internal calls. */
+/**
+ * Builds a node's HTTP responses to internal calls.
+ *
+ * The Worker and the peers call a node's Durable Object with `fetch`. Each response names the node, its term, its
+ * applied index and the leader that it knows, so that callers learn where to send their next call. A refusal is a
+ * response with `refusalStatus` and a JSON body. A bundle is one request with several calls, whose results are streamed
+ * back as each becomes known.
+ */
 
 import { endOfParts } from "../../bytes/parts.ts";
 import { ByteWriter } from "../../bytes/records.ts";
@@ -26,7 +33,7 @@ export interface AnsweredBy {
   readonly leader: string | null;
   /** The generation of the node's group. Each recovery increases it. */
   readonly generation: number;
-  /** See `GroupMarks`. */
+  /** When the group was restored in place of another one, whose terms may have been higher (`GroupMarks`). */
   readonly restoredMs?: number | undefined;
 }
 
@@ -51,7 +58,7 @@ export function answerJson(body: unknown, by: AnsweredBy): Response {
 
 export function refuse(refusal: Refusal | (FrameRefusal & { ambiguous: false }), by: AnsweredBy | null): Response {
   const headers = by === null ? {} : headersOf(by);
-  // The refusal may be the outcome of a call, whose mark is no part of the response.
+  // The refusal may be a `CallOutcome`, whose field `done` must not be in the body.
   return Response.json({ ...refusal, done: undefined }, { status: refusalStatus, headers });
 }
 
@@ -100,7 +107,10 @@ export class AnswerStream {
     this.settled();
   }
 
-  /** Called for each call that has ended. One that has failed with an error gets no answer, as if the object had ended. */
+  /**
+   * Called for each call that has ended. A call that has thrown an error gets no part in the stream, which to its
+   * caller looks as if the object had ended.
+   */
   settled(): void {
     this.open -= 1;
     if (!this.isSending) queueMicrotask(() => this.send());
@@ -123,8 +133,9 @@ export class AnswerStream {
 const maxUnsentMs = 60_000;
 
 /**
- * Returns the body of a result with its headers. A large one is a stream, which shows when the caller has taken it. Its only
- * chunk is older than the response, which waits for the output gate.
+ * Returns the body of a result with its headers. A large result is sent as a stream, because the write to a stream
+ * shows when the caller has taken the bytes, and so when their memory is free. It needs no `GatedStreams`: its only
+ * chunk is written before the response is returned, and the response waits for the output gate.
  */
 export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
   if (bytes.length < largeAnswerBytes) return { body: bytes as Uint8Array<ArrayBuffer>, headers: {} };
@@ -147,7 +158,10 @@ function writeCounted(writer: ChunkWriter, bytes: Uint8Array, object: string): v
   writer.write(bytes).then(release, release);
 }
 
-/** An open response keeps its object in memory, and `close` would wait for the reader. */
+/**
+ * Ends a stream whose reader has stopped reading, because an open response keeps its object in memory. It aborts the
+ * stream, because `close` would wait for the reader.
+ */
 export function giveUpReader(writer: ChunkWriter): void {
   writer.abort(new Error("The reader of this stream has stopped reading.")).catch(() => undefined);
 }

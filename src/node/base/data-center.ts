@@ -1,8 +1,16 @@
-/** Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`. */
+/**
+ * Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`.
+ *
+ * A node's status shows where the node really runs, which can differ from its location hint. The isolate asks once,
+ * when a status is first requested and `RAFT_TRACE_URL` is set.
+ */
 
 import { awaitUpTo, withTimeout } from "../../support/time.ts";
 
-/** The data center answers that request itself. A later answer serves the next status. */
+/**
+ * How long the status waits. The data center responds to that request itself, so it is usually fast. A later response
+ * is kept for the next status.
+ */
 const patienceMs = 250;
 const timeoutMs = 2000;
 const retryMs = 60_000;

@@ -1,4 +1,10 @@
-/** Finds the entries that an operator has told the nodes not to apply. */
+/**
+ * Finds the entries that an operator has told the nodes not to apply.
+ *
+ * If the state machine throws at a committed entry, it does so on every node, and the group can't continue. An operator
+ * can then let all nodes skip that entry, or a range of entries (`skipEntry`). `isAmong` is checked wherever entries
+ * are applied.
+ */
 
 import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { Entry } from "../../raft/entry.ts";

@@ -1,4 +1,11 @@
-/** The time of an object: a clock that never goes back, its alarm, and short timers that leave the clock running. */
+/**
+ * The time of an object: a clock that never goes back, its alarm, and short timers that leave the clock running.
+ *
+ * Time behaves unusually in a Durable Object. The system's clock can be set back, while Raft needs a time that never
+ * decreases (`MonotonicClock`). Only the alarm can wake an object that has left memory, but each change of it is a
+ * billed write (`AlarmTimer`). And on Cloudflare's network the clock never passes a pending `setTimeout`, so a chain of
+ * short timers stops it (`ObjectTimers`).
+ */
 
 import { nextEvent, type ObjectEvents } from "../../support/observed.ts";
 
@@ -82,7 +89,7 @@ export class AlarmTimer {
   /** Ensures that the alarm fires by the deadline. An infinite deadline needs no alarm. */
   arm(deadlineMs: number): void {
     const nowMs = this.clock.nowMs();
-    // An alarm set without waiting for its commit can be lost. One that is long overdue was.
+    // An alarm that was set without waiting for its commit can be lost. One that is long overdue counts as lost.
     const overdue = this.pendingMs < nowMs - lostAfterMs;
     // An alarm set for the present or the past can stall for tens of seconds (workerd issue 6866, 2026).
     const atMs = Math.max(Math.min(Math.ceil(deadlineMs), nowMs + maxAheadMs), nowMs + 1);
@@ -112,9 +119,13 @@ export interface Timers {
 }
 
 /**
- * Work in steps sets one timer after another, which stops the clock (`nextEvent`). Two such chains stop it even if each waits
- * for another event, because one of their timers is always pending. On a busy node, timers of a few milliseconds are such chains
- * too. So from the first timer that fires, all new timers of the object wait for another event at which no timer is due.
+ * Starts timers in a way that lets the clock advance.
+ *
+ * On Cloudflare's network the clock never passes the earliest pending timer (`nextEvent`). Work in steps sets one timer
+ * after another, so it would stop the clock. It is not enough that each chain waits for another event between its
+ * timers: with two chains, one of their timers is always pending. On a busy node, timers of a few milliseconds form
+ * such chains too. So once a timer has fired, all new timers of the object are delayed until another event at which no
+ * timer is due.
  */
 export class ObjectTimers implements Timers {
   /** The timers that have to wait. Null: timers start at once. */

@@ -1,4 +1,14 @@
-/** Handles the Worker's calls to a node. */
+/**
+ * Handles the Worker's calls to a node.
+ *
+ * `ReplicatedObject.fetch` handles the frames of peers and the calls that create or delete a node. It passes all other
+ * calls to `answerClient`: writes, reads, streams, the status, and changes of the members or the leader. `internalPath`
+ * describes each of them.
+ *
+ * The headers of these calls also carry what the caller has noticed, such as a leader that it can't reach. This module
+ * passes that to the detectors in `leadership/`. In the other direction, a response can name a nominee: a voter that
+ * may become the leader, and that the caller is asked to probe first.
+ */
 
 import { decodeParts } from "../../bytes/parts.ts";
 import { unlessMalformed } from "../../bytes/records.ts";
@@ -54,7 +64,8 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
-  // The group can come to rest before the response, and must then know that a caller was asked.
+  // The nominee is chosen before the call is served. The group can become quiescent before the response leaves, and
+  // must then already know that a caller was asked.
   const nominee =
     commandPaths.has(path) && headers.has(internalHeader.probes)
       ? node.leaderPlacement.takeNominee(headers.get(internalHeader.from))
@@ -173,7 +184,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.callBack: {
       const voter = node.driver.raft.configuration.voters.find((id) => id === parseJson(body));
       if (voter === undefined) return badRequest("The body does not name a voter.", node.answeredBy());
-      // The output gate holds the call, so a slow storage counts too.
+      // After a write, the output gate delays the probe until the commit. So a slow storage makes the probe slow too.
       node.environment.storage.writeWithoutEffect();
       return answerJson(await node.leaderSurvey.probe(voter), node.answeredBy());
     }
@@ -205,7 +216,7 @@ const membersCalls: ReadonlySet<string> = new Set([
 async function answerAsVoter(query: Uint8Array, node: Node, headers: Headers, timeoutMs: number): Promise<Response> {
   const outcome = isFormer(headers, node) ? notLeader : await node.requests.queryAsVoter(query, timeoutMs);
   const { quiescent, role } = node.driver.raft;
-  // A quiescent follower would not notice that its leader has failed.
+  // A quiescent follower would not notice that its leader has failed, so its response names no leader.
   const isHearsay = quiescent && role !== "leader";
   return respond(outcome, node, headers, { ...node.answeredBy(), ...(isHearsay && { leader: null }) });
 }
@@ -220,7 +231,7 @@ function withRetry(attempt: Attempt | null, timeoutMs: number, headers: Headers,
 async function propose(call: WriteCall, node: Node): Promise<CallOutcome> {
   const admission = node.attempts.admit(call);
   if (admission.kind === "respond") return admission.outcome;
-  // This node may have led until it restarted.
+  // This node may have led until it restarted. It then starts an election at once instead of waiting for a timeout.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   const [outcome = notLeader] = await node.requests.proposeAll([admission.body], call.timeoutMs, {
     isSingle: true,
@@ -310,7 +321,10 @@ function timeoutMsOf(headers: Headers): number {
   return Number.isFinite(given) && given > 0 ? given : defaultTimeoutMs;
 }
 
-/** Whether this node has missed the deletion of its group. A read through its leader notifies it. */
+/**
+ * Whether the caller knows a later group of this name, so that this node has missed the deletion of its own. It must
+ * then serve no stale read. The read goes through its leader instead, and so the node learns of the deletion.
+ */
 function isFormer(headers: Headers, node: Node): boolean {
   const minEpoch = headers.get(internalHeader.minEpoch);
   return minEpoch !== null && epochOf(node.stored.identity.groupId) < Number(minEpoch);

@@ -1,4 +1,11 @@
-/** Admits the requests of clients to a node, and passes them to its driver. */
+/**
+ * Admits the requests of clients to a node, and passes them to its driver.
+ *
+ * Writes and reads reach a node as single calls, in bundles and over WebSockets. All of them pass through
+ * `ClientRequests`, which checks membership and size, and turns the caller's timeout into a deadline. It then hands
+ * them to the driver, which runs Raft. Afterwards it counts the outcome, and lets the node free the space and memory
+ * that the request has used.
+ */
 
 import {
   type CallOutcome,
@@ -32,7 +39,10 @@ export interface ClientRequestsHost {
   readonly metrics: NodeMetrics;
   readonly membership: GroupMembership;
   nowMs(): number;
-  /** A timeout begins by this time, so that it does not end early when the clock jumps. */
+  /**
+   * The latest time that any clock has shown. This node's own clock can lag and then jump, so a timeout that began by
+   * `nowMs` could end early.
+   */
   latestMs(): number;
   limitCaches(): void;
 }
@@ -86,7 +96,8 @@ export class ClientRequests {
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
-    // A new leader accepts no change before its first commit.
+    // `lags` records the offset of the cluster time by a change of the configuration. A new leader accepts no such
+    // change before its first commit, so the check is repeated.
     if (outcomes.some(({ done }) => done)) this.lags.check(this.host.driver, this.host.nowMs());
     // A write may have left a storage short of space.
     this.host.capacity.reclaim();
@@ -107,7 +118,10 @@ export class ClientRequests {
     return outcome;
   }
 
-  /** This node's part of a read without the leader (`QuorumRead`). */
+  /**
+   * Answers this voter's part of a quorum read, in which the Worker asks a majority instead of the leader
+   * (`QuorumRead`).
+   */
   async queryAsVoter(query: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
     const { driver, membership, metrics } = this.host;
     const {
@@ -128,7 +142,7 @@ export class ClientRequests {
       result: outcome.result,
     });
     if (result.length >= largeAnswerBytes || outcome.index !== lastIndex) return notLeader;
-    // The group counts the read once.
+    // Every voter serves this read, so only the first one counts it.
     if (id === voters[0]) metrics.observe("read_seconds", (this.host.nowMs() - nowMs) / 1000);
     return { ...outcome, result };
   }

@@ -1,4 +1,10 @@
-/** Handles the calls with which an administrator measures or restarts a node. */
+/**
+ * Handles the calls with which an administrator measures or restarts a node.
+ *
+ * This library relies on behaviour of the platform that differs between a laptop and Cloudflare's network, such as how
+ * timers affect the clock and how many calls an object may make at once. `raftctl check` measures that in a real
+ * deployment. Each of its steps is one call here, and `DiagnosisRequest` describes them.
+ */
 
 import { internalPath } from "../../protocol/calls.ts";
 import type { DiagnosisAnswer, DiagnosisRequest } from "../../protocol/diagnosis.ts";
@@ -9,12 +15,21 @@ import type { NodeLifecycle } from "../node-lifecycle.ts";
 import type { Timers } from "../base/timers.ts";
 import { answerJson, badRequest } from "../base/answers.ts";
 
-/** Longer than the spread of arrival times between continents. */
+/**
+ * How long the step `hold` keeps its call open, in order to count the calls that are open together. It is longer than
+ * the spread of their arrival times between continents.
+ */
 const holdMs = 500;
-/** Fewer than six, so only a limit that the events of an object share can delay them. */
+/**
+ * How many such calls the step `relay` makes at once. One event may make six. So if fewer than these four are open
+ * together, the cause is a limit that all events of an object share.
+ */
 const relayedCalls = 4;
 const timerMs = 10;
-/** Far more steps than any machine makes within `timerMs`. */
+/**
+ * The step `timers` runs a chain of timers until one of `timerMs` fires. This is far more links than any computer
+ * manages in that time.
+ */
 const maxChainSteps = 20_000;
 
 export class DiagnosisCalls {
@@ -82,7 +97,9 @@ export class DiagnosisCalls {
     return Number.isNaN(openCalls) ? {} : { openCalls };
   }
 
-  /** As abrupt as a crash. It is not recorded as one, because repeated crashes pause a node. */
+  /**
+   * Ends the instance as abruptly as a crash. It is not recorded as one, because a node pauses after repeated crashes.
+   */
   private restart(): void {
     this.lifecycle.hasEnded = true;
     this.ctx.abort("an administrator has asked for a restart, so this node needs a new instance");

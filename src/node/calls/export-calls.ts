@@ -1,7 +1,13 @@
 /**
  * Serves the pages of a snapshot to a Worker instead of a peer, and replaces the state by pages that a Worker sends.
  *
- * The state machine gets no command for either, so any one that can be replicated can be backed up.
+ * This is the node's side of `$admin.exportStream` and `$admin.restore` for a user's own state machine
+ * (`src/machines`). An export opens a cut, which preserves the tables as they are now while commands go on, and the
+ * Worker reads it page by page. A restore first stages the pages, which stores them beside the present tables. When
+ * this node is the only member of its group, the step `install` makes them its state.
+ *
+ * Both reuse the transfer of snapshots between nodes, and the state machine gets no command for either. So any state
+ * machine that can be replicated can be backed up.
  */
 
 import { concatenate, unlessMalformed } from "../../bytes/records.ts";
@@ -89,7 +95,11 @@ export class ExportCalls {
     return refused === null ? answerJson(returning, by) : refuse(refused, by);
   }
 
-  /** The others are added back in one change, so an interrupted restore leaves either all members or this node with its record. */
+  /**
+   * Returns the members that the group gets back after the restore. The Worker removes the others and adds them back,
+   * each in one change. So an interrupted restore leaves either all members, or this node alone with the stored list of
+   * them.
+   */
   private returning({ membership }: Node): readonly MemberSpecification[] {
     const present = membership.members.map(({ promoting, ...member }) => ({
       ...member,
@@ -146,7 +156,8 @@ export class ExportCalls {
     if (!isActive) return importEnded;
     const refused = sequence === 0 ? this.restoreRefusal(request, node) : null;
     if (refused !== null) return refused;
-    // No entry reaches this index, so the node never takes the pages for outdated.
+    // The receiver drops a snapshot that is behind its log. No entry reaches this index, so that never happens to these
+    // pages.
     const snapshot = { ...raft.snapshot(), index: Number.MAX_SAFE_INTEGER };
     const message = {
       type: "installSnapshot",

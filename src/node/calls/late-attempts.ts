@@ -1,4 +1,14 @@
-/** Refuses an attempt of a write that was sent before a later attempt was taken. */
+/**
+ * Refuses an attempt of a write that was sent before a later attempt was taken.
+ *
+ * Suppose that an attempt of a write hangs in the network, and the Worker sends another. That one is refused, for
+ * example because the store is full, and the client is told so. If the first attempt then arrived and took effect, the
+ * client would have been told something false.
+ *
+ * So each attempt names its write, its request, its number and the highest log index that its caller has seen
+ * (`Attempt`). `WriteAttempts` asks this class before the leader proposes one. An attempt is taken when the leader
+ * accepts it.
+ */
 
 import type { Attempt } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -6,7 +16,10 @@ import { refusal, type Refused } from "../base/refusals.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;
-/** So many stay when memory is short. With fewer than are in progress, their callers would have to try again. */
+/**
+ * How many writes it still remembers when memory is short. If these were fewer than the writes in progress, their
+ * callers would have to try again.
+ */
 const minWrites = 1000;
 const bytesPerWrite = 240;
 /** So many attempts are stored when the leader becomes idle. */
@@ -20,7 +33,9 @@ export interface AttemptSummary {
   readonly latest: readonly (readonly [tag: string, lastIndex: number])[];
 }
 
-/** The name of a write ends with random digits, or with those of a hash. */
+/**
+ * A short form of a write's name, for the stored summary. The name ends with random digits, or with those of a hash.
+ */
 function tagOf(write: string): string {
   return write.slice(-6);
 }
@@ -106,7 +121,10 @@ export class LateAttempts {
 
 const tooLate = refusal("superseded", "a later attempt of this write was accepted after this one was sent");
 
-/** For a call that was delivered twice. The receiver of this answer does not know the first one. */
+/**
+ * For a call that was delivered twice. It is ambiguous, because its receiver does not know the outcome of the first
+ * delivery.
+ */
 const repeated = refusal("superseded", "this attempt was accepted before", true);
 
 export const underWay = refusal("timeout", "another attempt of this write is not committed yet", true);

@@ -1,4 +1,14 @@
-/** Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it. */
+/**
+ * Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it.
+ *
+ * A Durable Object exists as soon as it is called, but it contains a node only after one of these calls has created it.
+ * A founder is a node of a group's first configuration, and is created by its first use. Later members are created when
+ * a leader asks them to join.
+ *
+ * A deleted group's name can be used again. The epoch tells such groups apart, so that a late call for the former group
+ * changes nothing in the new one. `ReplicatedObject.fetch` dispatches the calls, and `NodeLifecycle` starts and stops
+ * the node.
+ */
 
 import { type Env, identifiersIn, isGroupName, isIdentifier, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type SkipAnswer, unlistedMessage } from "../../protocol/calls.ts";
@@ -53,7 +63,8 @@ export class LifecycleCalls {
     const { lifecycle, env } = this;
     if (!isGroupName(group)) return "The group's name is missing or invalid.";
     if (!readMembers(env).some(({ id }) => id === node)) return unlistedMessage;
-    // Concurrent calls share one search: a second one would find the record of the first.
+    // Concurrent calls share one search. The search adds this node to the record of members, so a second one would find
+    // that entry.
     this.groupSearch ??= findExistingGroup(env, group, node).finally(() => (this.groupSearch = null));
     const existing = await this.groupSearch;
     // Another call may have created the node in the meantime.
@@ -108,7 +119,11 @@ export class LifecycleCalls {
     return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId, ...hint }));
   }
 
-  /** Null if this object was created without a hint. Undefined if it is new, or a release up to 0.2.0 has left no trace. */
+  /**
+   * Returns the location hint of the call that created this object, which has fixed its region for good. Null if that
+   * call had no hint. Undefined if the object is new, or if a release up to 0.2.0 has created it without storing the
+   * hint.
+   */
   private firstHint(node: string): string | null | undefined {
     const kept = this.lifecycle.tables.firstHint();
     const listed = readMembers(this.env).find(({ id }) => id === node);
@@ -116,8 +131,9 @@ export class LifecycleCalls {
   }
 
   /**
-   * Deletes the data of a replaced node. An empty founder would begin its group again, so a fenced node takes its place. That never
-   * votes, and refers callers to the members.
+   * Deletes the data of a node that a repair has replaced. If `RAFT_MEMBERS` lists the node, its object can't stay
+   * empty, because the next call would create a founder there and begin the group again. So it gets a fenced node,
+   * which never votes, and refers callers to the members.
    */
   async empty(body: Uint8Array, node: Node): Promise<Response> {
     const { lifecycle } = this;
@@ -216,7 +232,8 @@ export class LifecycleCalls {
     const ids = identifiersIn(parseJson(body));
     const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
     const { deletedEpoch } = tables;
-    // After an edit of `RAFT_MEMBERS`, no listed node may know of the deletion.
+    // A founder of a deleted group is trying to record itself. After an edit of `RAFT_MEMBERS`, this record may be the
+    // only object that knows of the deletion.
     const isLateFounder = headers.has(internalHeader.storage) && deletedEpoch !== null && epoch <= deletedEpoch;
     if (isLateFounder && tables.openMemberRecord(false) === null) return refuseDeleted(name, deletedEpoch);
     const record = tables.openMemberRecord(ids.length > 0);

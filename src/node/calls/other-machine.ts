@@ -1,4 +1,12 @@
-/** Keeps the commands and queries that the library has encoded from a user's state machine, whose `apply` could throw on them. */
+/**
+ * Keeps the commands and queries that the library has encoded from a user's state machine, whose `apply` could throw on
+ * them.
+ *
+ * Suppose that a user binds a state machine of their own as `RAFT_NODE`, and then calls the HTTP API of the key-value
+ * store. The store's command would be committed, `apply` would throw on every node, and the group would stop. So the
+ * library names the state machine for which it has encoded a call (`internalHeader.machine`), and the node refuses a
+ * call that is meant for another one.
+ */
 
 import { internalHeader } from "../../protocol/calls.ts";
 import { machineTables } from "../../sql/definitions.ts";

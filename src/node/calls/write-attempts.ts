@@ -1,4 +1,14 @@
-/** Decides whether a leader proposes an attempt of a write, so that no retry applies the write twice. */
+/**
+ * Decides whether a leader proposes an attempt of a write, so that no retry applies the write twice.
+ *
+ * When the Worker gets no response to a write, it does not know whether the command is in the log, and sends another
+ * attempt. `admit` checks each attempt before it is proposed. It refuses one that arrives after a later attempt
+ * (`LateAttempts`).
+ *
+ * A command with an idempotency key may then be proposed again, because the state machine recognizes the key. A command
+ * without one gets an id at its end. For its retry, the leader searches its recent results and its log for that id. See
+ * docs/internals/retries.md.
+ */
 
 import { type Attempt, type CallOutcome, keylessMark } from "../../protocol/calls.ts";
 import { isMember } from "../../raft/configuration.ts";
@@ -16,7 +26,10 @@ export interface WriteCall {
   /** Null if the caller makes only one attempt. */
   readonly attempt: Attempt | null;
   readonly timeoutMs: number;
-  /** See `internalHeader.sinceIndex`. */
+  /**
+   * Present in the retry of a command without an idempotency key: its earlier attempts can only be after this index of
+   * the log.
+   */
   readonly sinceIndex?: number;
 }
 
@@ -32,7 +45,10 @@ type WriteAttemptsHost = Pick<ClientRequestsHost, "driver" | "membership" | "now
 
 type Leadership = NonNullable<Raft["leadership"]>;
 
-/** Valid only in this term and at this end of the log, because 0.3.0 can carry it along without updating it. */
+/**
+ * The attempts that a quiescent leader has stored. They are valid only in this term and at this end of the log, because
+ * after a rollback 0.3.0 can keep the record without updating it.
+ */
 interface StoredAttempts extends AttemptSummary {
   readonly term: number;
   readonly lastIndex: number;
@@ -60,7 +76,10 @@ export class WriteAttempts {
     return outcome === null ? { kind: "propose", body: this.identify(body, attempt) } : { kind: "respond", outcome };
   }
 
-  /** What an idle leader stores beside its round. Without it, its next instance would refuse each caller that has missed a write. */
+  /**
+   * Returns the summary of attempts that a leader stores when it becomes quiescent. Without it, its next instance would
+   * have to refuse each caller that has not seen the group's last write.
+   */
   toStore({ leadership, term, log }: Raft): StoredAttempts | undefined {
     if (leadership === null) return undefined;
     return { term, lastIndex: log.lastIndex, ...this.attemptsOf(leadership, term).summary };
@@ -87,7 +106,10 @@ export class WriteAttempts {
     return created;
   }
 
-  /** A leader continues its term only if its log has grown since its last attempt. So a record from the same end is complete. */
+  /**
+   * Returns the attempts of the instances before a restart in this term. A leader continues its term only if its log
+   * has grown since its last attempt. So a stored record with the same end of the log is complete.
+   */
   private earlierAttempts(term: number, resumedIndex: number): AttemptSummary {
     const { quiescent } = this.host.stored;
     const stored = quiescent === false ? undefined : (quiescent.attempts as StoredAttempts | undefined);

@@ -1,4 +1,14 @@
-/** Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data. */
+/**
+ * Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data.
+ *
+ * A node whose storage is full can't apply a committed command, and every node would fail at the same one. So the
+ * leader has to refuse such a command before it is in the log. `Proposals` asks `check` for each command. The keeper
+ * compares what the command may add with the size of each member's storage, which peers report in every response.
+ *
+ * The thresholds are shares of a member's limit. From 80% on it is short of space, and the leader proposes commands
+ * that delete old data (`StateMachine.spaceCommand`). From 90% on it is full, and commands that enlarge the state are
+ * refused. `nearlyFull` (95%) and `reserve` (97%) restrict even the commands that are expected to free space.
+ */
 
 import { fullAt, shortAt } from "../../protocol/calls.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
@@ -7,20 +17,33 @@ import { refusal, type Refused } from "../base/refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
 import { bytesBefore, isFarFromFull, type Mark, nearlyFull, reaches, reserve, type StoreSize } from "./store-size.ts";
 
-/** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
+/**
+ * A member also counts as full at this share of its limit, if that includes what applied commands are still going to
+ * write (`StateMachine.deferredBytes`).
+ */
 const fullLaterAt = 0.93;
-/** A command that frees space needs no more. It is proposed at any size, because a limit can be lowered below the size. */
+/**
+ * The size of a command that frees space, and of what it adds before that. A command this small that does not enlarge
+ * the state is proposed however full the storage is, because a limit can be lowered below the present size.
+ */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
-/** A peer may have less space than the leader by this share, and still stores all that the leader's own size admits. */
+/**
+ * For `hasFullerPeer`: a peer may have less free space than the leader by this share of the limit. It can then still
+ * store all that the leader admits by its own size.
+ */
 const equalWithin = 0.02;
 
+/** The share of its limit that a node's log may take once the storage has reached the `reserve`. */
 const logShareInReserve = 1 / 256;
 
-/** For pages that SQLite splits, and for the node's own row. */
+/** What `freeBytes` keeps back, for pages that SQLite splits and for the node's own row. */
 const spareBytes = 16 * 1024;
 
-/** The bytes that a command may add, if it is to be proposed now. */
+/**
+ * The result of `check`: the bytes that the command may add if it is to be proposed now, "later" if it has to wait, or
+ * its refusal.
+ */
 export type Verdict = number | "later" | Refused;
 
 /** The keeper, as the driver sees it. */
@@ -71,21 +94,34 @@ const checkEveryMs = 25;
 const copies = 2;
 /** No page of a snapshot is stored above this share of the limit. */
 const stagingStopsAt = 0.97;
-/** Within this time a compaction frees pages on all nodes, and the leader learns of it. */
+/**
+ * The pause between two commands that free space: while a member is `short` or `full`, and while a caller's command
+ * waits for the space (`awaited`). Within such a pause a compaction frees pages on all nodes, and the leader learns of
+ * it. `far` is the pause between two checks while no member is near its limit.
+ */
 const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
-/** Optional work adds no data above this share, because the group gives up old data at `shortAt`. */
+/**
+ * Above this share, the store's timer does no optional work that adds data, because at `shortAt` the group begins to
+ * delete old data.
+ */
 const nearlyShortAt = shortAt - 0.1;
 /** Below this share, the next check can wait a little. */
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to free space after it has refused a command. */
 const refusalCountsMs = 5000;
-/** How often the leader asks a full peer for its size. A quiescent group has no other calls. A command that waits sees two answers. */
+/**
+ * How often the leader asks a full peer for its size while it refuses commands. A quiescent group makes no other calls
+ * that would show that the peer has space again. A command that waits for space sees two responses.
+ */
 const askEveryMs = 100;
 
 /**
- * Each command counts with the most that it can add, whichever commands come before it, until the leader has applied it and
- * measured its storage. A command that does not fit by that count waits for the others. Then it meets the present state, and
- * the state machine can tell what it really adds. All this happens before the log, so an estimate changes no outcome.
+ * The measured size does not show commands that are not applied yet. So each such open command counts with the most
+ * that it can add, whichever commands come before it, until the leader has applied it and measured its storage again.
+ *
+ * A command that does not fit by that count waits until the others are applied. The state machine can then tell from
+ * the present state what it really adds. All this happens before the command is in the log, so a wrong estimate can't
+ * make the nodes differ.
  */
 export class CapacityKeeper {
   private readonly host: CapacityHost;
@@ -127,7 +163,8 @@ export class CapacityKeeper {
 
   /** @param mayWait whether its caller has the time to wait until the state machine has freed space */
   check(command: Uint8Array, mayWait: boolean): Verdict {
-    // No command passes one that waits, because it could be a later attempt of it. Urgent ones must not wait for space.
+    // No command may pass one that waits, because it could be a later attempt of the same write. The exceptions are
+    // urgent commands and the one that frees space, which must not wait for space.
     const isOwn = command === this.spaceCommand;
     if (this.waiting === "all" || (this.waiting === "usual" && !isOwn && !this.isUrgent(command))) return "later";
     const verdict = isOwn ? 0 : this.verdictOn(command, mayWait);
@@ -144,7 +181,10 @@ export class CapacityKeeper {
     this.acceptedBytes -= bytes;
   }
 
-  /** The argument of `StateMachine.timerCommand`. */
+  /**
+   * Returns the argument `whenFull` of `StateMachine.timerCommand`: the leader's view if a member is full, and
+   * otherwise undefined.
+   */
   whenFull(): LeaderView | undefined {
     if (this.fullMember(small.addedBytes) === undefined) return undefined;
     this.measure();
@@ -294,7 +334,8 @@ export class CapacityKeeper {
     const advice = this.adviceOn(command, bytes) ?? (fits ? null : deleteKeys);
     if (advice === null) return bytes;
     this.askAgain(full.node);
-    // A command of this size may need space that old data takes, although the members are not full without it.
+    // Old data may be taking the space that this command needs, even if no member is full without the command. So
+    // unless it could never fit, the leader frees space as if a member were full.
     if (bytes < fullAt * full.limit) {
       this.refusedMs = host.nowMs();
       // The command that frees space needs a turn of its own.

@@ -1,4 +1,11 @@
-/** Remembers which nodes have ended themselves, so that the next instance does not fail in the same way at once. */
+/**
+ * Remembers which nodes have ended themselves, so that the next instance does not fail in the same way at once.
+ *
+ * After an exception in the state machine or a full disk, a node aborts its Durable Object, and the platform starts a
+ * new instance. That would apply the same entry and fail again, in a tight loop. So `NodeLifecycle` records each crash
+ * in the memory of the isolate. After repeated crashes the next instance begins with a pause, which doubles each time.
+ * After a full disk it deletes what it can do without, and takes the size at which the disk was full as its limit.
+ */
 
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
@@ -20,7 +27,7 @@ export interface Crash {
   readonly entry?: { readonly index: number; readonly term: number };
 }
 
-/** What the storage held when it was full, which is less than its configured limit. */
+/** The size at which a storage turned out to be full, although its configured limit is higher. */
 interface Cap {
   /** Null until the next instance has measured it. */
   readonly bytes: number | null;
@@ -31,14 +38,14 @@ const firstPauseMs = 1000;
 const maxPauseMs = 300_000;
 /** After this long without another one, a crash counts as the first. */
 const calmMs = 60_000;
-/** A larger plan may have raised the platform's limit in the meantime. */
+/** How long such a size counts as the limit. A larger plan may have raised the platform's limit since. */
 const capHoldsMs = 3_600_000;
 const maxRemembered = 10_000;
 
 /**
- * An instance that fails loses all that it has written, so it can't leave a note for the next one, and a full database
- * takes no new one anyway. The platform starts the next instance in the same isolate. A new isolate begins anew: it
- * makes one attempt before it knows better.
+ * The history is in memory, because a failing instance loses what it has just written, and a full database takes no new
+ * row anyway. The platform starts the next instance in the same isolate. A new isolate knows nothing, so the node fails
+ * once more there before it pauses.
  */
 export class CrashHistory {
   private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
@@ -46,7 +53,8 @@ export class CrashHistory {
 
   /** Called when an instance of an object ends itself. */
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
-    // Neither the node nor the entry is at fault then, and a pause would outlast the limit.
+    // If the account has reached a limit, neither the node nor the entry is at fault. Such crashes do not add up,
+    // because the pause would outlast the limit.
     const isOwn = !isAccountLimit(platformRefusalOf(reason));
     const before = isOwn ? this.of(object, nowMs) : null;
     this.crashes.set(object, {
@@ -133,7 +141,8 @@ export function storeSizeOf(
 /** Removes what may have ended the last instance. Returns the log, which can be shorter. */
 export function startAfter(crash: Crash, storage: NodeStorage, snapshots: SnapshotStore, log: StoredLog): StoredLog {
   if (crash.isFull) return shortenLog(storage, snapshots, log, crash);
-  // A cut saves each changed row with a few more bytes, which can be more than SQLite takes.
+  // While a snapshot is being sent, its cut saves each changed row with a few more bytes. That can be more than SQLite
+  // allows for a row.
   if (/\bstring or blob too big\b/.test(crash.reason)) snapshots.closeCut();
   return log;
 }

@@ -1,4 +1,11 @@
-/** Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the space. */
+/**
+ * Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the
+ * space.
+ *
+ * The driver calls this class before each write. Near the limit it first deletes snapshots in transfer, which can be
+ * sent again, and then a follower's applied log. It also limits how many missed entries a follower stores at once. A
+ * cut is the state that a node preserves for an outgoing snapshot, by saving each row before a command changes it.
+ */
 
 import { type Entry, entryBytes } from "../../raft/entry.ts";
 import type { AppendEntries } from "../../raft/message.ts";
@@ -8,9 +15,12 @@ import type { Applier } from "../turn/applier.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 import type { Capacity } from "./capacity-keeper.ts";
 
-/** A follower stores this share of its limit ahead of its state, of the entries that it has missed. */
+/**
+ * A follower that catches up stores missed entries up to this share of its limit. It takes more only when it has
+ * applied those.
+ */
 const backlogShare = 1 / 32;
-/** An open cut stores the key of each new row, too. */
+/** While a cut is open, a new row takes up to twice its space, because the cut stores its key too. */
 const copiesInCut = 2;
 
 /**
@@ -50,10 +60,11 @@ export class Headroom {
   }
 
   /**
-   * Returns what the core gets of an append. To the leader the rest is a lost message.
+   * Returns the part of an append that the core may have now. To the leader, the rest looks like a lost message.
    *
-   * The state passes through the sizes that it had on the leader, which had applied each entry before it stored many more. So a
-   * follower takes the entries that it has missed in parts.
+   * The leader had applied each entry before it stored many more, so its state and its log never had their largest
+   * sizes together. A follower's state passes through the same sizes. If it stored all missed entries at once, they
+   * might not fit beside it.
    */
   admit(append: AppendEntries): readonly AppendEntries[] {
     const { log } = this.raft;

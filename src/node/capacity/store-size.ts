@@ -1,8 +1,12 @@
 /**
  * Tracks the sizes of the storages of a node and its peers.
  *
- * Rows share pages, so the space that a command frees can't be forecast. A command is admitted only while the measured
- * size and all that it adds stay below a mark.
+ * `StoreGauge` measures this node's database. Each call between nodes carries that size in a header, and `PeerSizes`
+ * keeps what the peers have reported. From both, the leader's `CapacityKeeper` decides whether a command fits on every
+ * member.
+ *
+ * Rows share pages, so the space that a command frees can't be forecast. A command is therefore admitted only while the
+ * measured size and all that it adds stay below a mark, which is a threshold near the limit.
  */
 
 import { fullAt, shortAt, type StoreStatus } from "../../protocol/calls.ts";
@@ -13,7 +17,10 @@ export type Mark = { readonly share: number; readonly bytes: number };
 
 /** From here on, a command is not accepted for what it is expected to free. */
 export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
-/** This space is only for commands that leave nothing behind. It holds the rows of one step of a deletion. */
+/**
+ * The last of the space is only for commands that leave nothing behind. It is enough for the rows of one step of a
+ * deletion.
+ */
 export const reserve: Mark = { share: 0.03, bytes: 80_000 };
 
 export function reaches(mark: Mark, size: StoreSize, moreBytes: number): boolean {
@@ -76,7 +83,10 @@ export class PeerSizes {
     if (size !== null) this.ofFirstRelease.delete(peer);
   }
 
-  /** Called with the header of a peer's call. A peer that only calls receives no entries, so it stays silent. */
+  /**
+   * Called with the header of a call that a peer has made. If this node's own calls to that peer fail, the peer
+   * receives no entries. So it goes on counting as silent.
+   */
   called(peer: NodeId, header: string | null): void {
     const silentSinceMs = this.reports.get(peer)?.silentSinceMs ?? null;
     this.heard(peer, header);

@@ -1,4 +1,10 @@
-/** Fallbacks for the calls of Workers up to 0.3.0. */
+/**
+ * Fallbacks for the calls of Workers up to 0.3.0.
+ *
+ * During a deploy or after a rollback, a node of this release can be called by a Worker of an earlier one. Such a
+ * Worker omits headers that the node needs, and creates groups in another way. The node's handlers call these functions
+ * in those cases.
+ */
 
 import { type Env, readMembers } from "../../env.ts";
 import { type Attempt, internalHeader, keylessMark } from "../../protocol/calls.ts";
@@ -11,12 +17,18 @@ import type { NodeName } from "../storage/storage.ts";
 /** The time of a first attempt of full length up to 0.3.0. The node gets most of it. */
 const firstAttemptMs = 2500;
 
-/** Workers up to 0.3.0 send no `internalHeader.willRetry`. They follow a first attempt of full length with a longer one. */
+/**
+ * Guesses whether the caller will make another attempt, because Workers up to 0.3.0 send no `internalHeader.willRetry`.
+ * They follow a first attempt of full length with a longer one.
+ */
 export function guessWillRetry({ write }: Attempt, timeoutMs: number): boolean {
   return !write.startsWith(keylessMark) && timeoutMs > 0.85 * firstAttemptMs && timeoutMs <= firstAttemptMs;
 }
 
-/** Workers up to 0.2.0, which send no clock, would keep believing an idle follower whose leader has failed. */
+/**
+ * Whether the caller is a Worker up to 0.2.0, which shows by its missing clock header. It would keep believing an idle
+ * follower that names a failed leader, so the follower has to forget its stored leader.
+ */
 export function believesIdleFollowers(request: Headers): boolean {
   return !request.has(internalHeader.clock);
 }

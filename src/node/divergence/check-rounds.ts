@@ -1,4 +1,14 @@
-/** The leader's part in comparing states: it asks all members for one digest at a time, and finds the majority's. */
+/**
+ * The leader's part in comparing states: it asks all members for one digest at a time, and finds the majority's.
+ *
+ * A bug can make the states of nodes differ although their logs are equal. So the leader regularly opens a check, which
+ * names a log index and a small part of the state. Each member reports its digest (a hash) of that part at that index,
+ * and the next check continues with the next part. A pass is a series of checks over the whole state. The first pass
+ * over a new or rebuilt state runs faster than later ones.
+ *
+ * `Replica` creates this class for each leadership, carries the checks and reports in the headers of calls, and acts on
+ * the result.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
@@ -18,6 +28,7 @@ export interface Comparison {
   readonly different: readonly NodeId[];
 }
 
+/** How many rows a check reads (`work`), and how long the leader waits before the next one. */
 interface Pace {
   readonly work: number;
   readonly pauseMs: number;
@@ -25,15 +36,18 @@ interface Pace {
   readonly busyPauseMs: number;
 }
 
-/** A part takes about 3 ms, whatever the load is. */
+/** The usual pace. A part takes about 3 ms, whatever the load is. */
 const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 /** While a node has a state that was never compared. A part takes about 15 ms. */
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
-/** The same if commands wait for it. */
+/** The pace of a first pass for which commands are waiting. */
 const awaited: Pace = { ...firstPass, work: 4 * firstPass.work };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
-/** A request to an idle group takes two rounds. */
+/**
+ * After this many rounds of heartbeats without a check, the group stays awake for one. A single request to an idle
+ * group takes two rounds.
+ */
 const maxUncheckedRounds = 200;
 
 export class CheckRounds {
@@ -63,9 +77,11 @@ export class CheckRounds {
     this.leader = leader;
     this.sinceMs = nowMs;
     this.hold = new CommandHold(nowMs);
-    // The last round of an earlier instance has made the group quiescent, and that was too late for a check.
+    // An instance that continues a term begins with the round that made the group quiescent. That round was too late
+    // for a check, so it counts as unchecked.
     this.checkedInRound = Math.max(0, leader.round - 1);
-    // The checks of an earlier instance in this term were more than a millisecond apart, so their numbers are lower.
+    // The ids of checks must rise within a term, also across a restart. Earlier checks were more than a millisecond
+    // apart, so the cluster time is above all their ids.
     this.count = leader.resumedIndex > 0 ? raft.clusterTime.read(nowMs) : 0;
     this.from = unchecked ?? next;
     this.pace = unchecked === null ? steady : firstPass;

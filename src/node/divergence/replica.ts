@@ -1,4 +1,15 @@
-/** Compares a node's state with those of its peers, and takes it out of service while it differs from the majority's. */
+/**
+ * Compares a node's state with those of its peers, and takes it out of service while it differs from the majority's.
+ *
+ * Raft makes the logs equal, but a bug in a state machine can still make the states differ. So the leader regularly
+ * starts a check, in which each member reports a digest (a hash) of the same part of its state at the same entry.
+ * Checks and reports travel in a note, which is a header of the calls between nodes. A node whose digest differs from
+ * the majority's is suspended: it serves no callers until a snapshot has rebuilt it.
+ *
+ * The driver owns one `Replica`. It also keeps the other facts about a node's state that travel in notes: which entries
+ * an operator has told it to skip, and whether it has deleted its state to free space. See
+ * docs/internals/safety-state.md.
+ */
 
 import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
@@ -11,7 +22,9 @@ import { CheckRounds, type Comparison } from "./check-rounds.ts";
 import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
 import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "../storage/replica-record.ts";
 
-/** `unknown` for a node of a release up to 0.2.0. */
+/**
+ * What a peer's note says about its state. It is `unknown` for a node of a release up to 0.2.0, which sends no notes.
+ */
 export type PeerState = "sound" | "suspended" | "unknown";
 
 /** Observes events. An observer must not change anything. */
@@ -42,11 +55,20 @@ export interface ReplicaHost {
   peerIs(peer: NodeId, state: PeerState, nowMs: number): void;
 }
 
-/** Each call between the nodes carries them. */
+/**
+ * How many skips a node remembers after their entries have left its log. The number is small, because each call between
+ * the nodes carries them.
+ */
 const maxPastSkips = 32;
-/** Time for several checks, each of which brings the result of the one before. */
+/**
+ * How long a group stays awake if a check is overdue. That is time for several checks, because the nodes learn the
+ * result of each one only with the next.
+ */
 const lingerMs = 10_000;
-/** During a deploy, equal states can give different results in each read. */
+/**
+ * The shortest time between two comparisons of the whole state that differing reads have caused. During a deploy, old
+ * and new code can give different results for equal states, in each read.
+ */
 const passEveryMs = 600_000;
 
 /** The newest check that this node knows. */
@@ -58,8 +80,9 @@ interface Asked {
 }
 
 /**
- * A node learns the result of a check with the next one, and only for the last digest that it has reported. So a node that
- * helps to form a majority can't be found divergent by an earlier check, and a majority of the voters stays in service.
+ * A majority of the voters always stays in service. A node learns the result of a check with the next one, and only for
+ * the last digest that it has reported. So a node that helps to form a majority can't be found divergent by an earlier
+ * check.
  */
 export class Replica {
   private readonly host: ReplicaHost;
@@ -68,7 +91,7 @@ export class Replica {
   /** The leader whose latest call has asked for a report. */
   private askedBy: NodeId | null = null;
   private rounds: CheckRounds | null = null;
-  /** When held commands have last caused a heartbeat. */
+  /** When blocked commands have last caused an extra heartbeat (`holdsCommands`). */
   private urgedAtMs = Number.NEGATIVE_INFINITY;
   private nextPassAtMs = Number.NEGATIVE_INFINITY;
 
@@ -98,7 +121,10 @@ export class Replica {
     return divergence && { state: divergence.isRebuilt ? "rebuilt" : "rebuilding", entry: divergence.index };
   }
 
-  /** Whether this leader's commands wait, see `StateMachine.mayDiffer`. If so they count as activity, because a quiescent group makes no checks. */
+  /**
+   * Whether this leader's commands have to wait until the states are compared (`StateMachine.mayDiffer`). If so, this
+   * keeps the group awake, because a quiescent group makes no checks.
+   */
   holdsCommands(nowMs: number): boolean {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
@@ -212,7 +238,8 @@ export class Replica {
   /** Takes the state out of use, and calls `remove` in the transaction that records this. */
   empty(remove: () => void, nowMs: number): void {
     const { applier, storage } = this.host;
-    // The core counts them as applied. They need no space once the state is gone.
+    // The core counts the unapplied commands as applied, so they must be cleared here. With `isEmptied` that writes
+    // none of their rows.
     applier.isEmptied = true;
     applier.applyDeferred(nowMs, true);
     this.record = { ...this.record, isEmptied: true };
@@ -243,8 +270,9 @@ export class Replica {
   }
 
   /**
-   * A node that was only behind keeps voting. It may be needed to elect the leader that sends it the snapshot, and its log is
-   * as good a measure as that of any follower that is behind.
+   * Passes the suspension on to the core and the applier. A node that has only deleted its state to free space keeps
+   * voting. It may be needed to elect the leader that sends it the snapshot, and its log is as good a measure as that
+   * of any follower that is behind.
    */
   private announce(): void {
     this.host.raft.suspend(this.isSuspended, this.isEmptied && !this.isDivergent);

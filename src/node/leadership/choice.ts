@@ -1,4 +1,10 @@
-/** Keeps the voter that an operator has made the leader, and passes it on in the calls between nodes. */
+/**
+ * Keeps the voter that an operator has made the leader, and passes it on in the calls between nodes.
+ *
+ * When an operator transfers the leadership to a certain voter, `LeaderPlacement` moves it back there after each later
+ * failover. So every node has to know the choice. Each stores it as the text `term/number/id`, and sends that in a
+ * header of its calls to peers.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 
@@ -18,10 +24,13 @@ interface Choice {
 
 const none: Choice = { term: 0, number: 0, voter: null };
 
-/** It is only a hint, so it needs no entry in the log: the latest one that a node has heard of counts. */
+/**
+ * The choice affects only where the leader is, so it needs no entry in the log. The latest one that a node has heard of
+ * counts.
+ */
 export class LeaderChoice {
   private readonly storage: LeaderChoiceStorage;
-  /** Each request reads the voter. */
+  /** The last header with its voter, so that it is not parsed again for each request. */
   private decoded: Pick<LeaderChoice, "header" | "voter"> = { header: null, voter: null };
 
   constructor(storage: LeaderChoiceStorage) {

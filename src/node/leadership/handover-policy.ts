@@ -1,4 +1,13 @@
-/** Decides whether the leadership may move (docs/internals/handovers.md). */
+/**
+ * Decides whether the leadership may move (docs/internals/handovers.md).
+ *
+ * Raft replaces only a leader whose heartbeats stop. The detectors in this folder also replace one that callers can't
+ * reach, that is slow, or that is far from its callers. Their evidence is uncertain, and a transfer has a cost, so the
+ * leadership must not circle. This module has the thresholds for that.
+ *
+ * In a survey, a follower probes the leader and the other voters, to find out whether only the leader is degraded. If
+ * so, it makes a claim: it asks the leader for a transfer to itself.
+ */
 
 /** For so long a hand-over counts as recent. */
 export const calmMs = 600_000;
@@ -40,14 +49,20 @@ export interface OutageEvidence {
   readonly isNeeded?: boolean;
 }
 
-/** Callers retry within a few seconds. */
+/** How long an outage must last before the leader hands over. Callers retry within a few seconds. */
 const minOutageMs = 2500;
-/** An overloaded leader responds late as well, and so would each successor. */
+/**
+ * The same if an outage has just moved the leadership, or if clients need this leader. Overload looks like an outage,
+ * and each successor would respond late as well.
+ */
 const minRepeatedOutageMs = 30_000;
-/** A single slow call causes fewer. */
+/** How many calls must have named the leader as silent. A single slow call causes fewer complaints. */
 const minComplaints = 3;
 
-/** New isolates can't show that they hear a leader. So while calls arrive, it takes more evidence. */
+/**
+ * Whether the evidence is enough for the leader to hand over. A new isolate has had no response yet, so its calls can't
+ * show that it hears the leader. While calls still arrive, it therefore takes more evidence.
+ */
 export function endsLeadership({
   lastedMs,
   hasCalls,
@@ -59,7 +74,10 @@ export function endsLeadership({
   return complaints >= minComplaints && lastedMs >= (isRepeated || isNeeded ? minRepeatedOutageMs : minOutageMs);
 }
 
-/** If calls fail everywhere alike, a survey reaches this score about once in a thousand times. */
+/**
+ * The score at which a survey blames the leader. If calls fail everywhere alike, a survey reaches it about once in a
+ * thousand times.
+ */
 const degradedScore = 10;
 /** A bad probe of the leader adds 1 to the score, and one of another voter takes away so much. */
 const otherWeight = 3;

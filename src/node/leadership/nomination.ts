@@ -1,4 +1,14 @@
-/** Keeps what callers know and peers can't: whether they lose calls to this leader, and whether they reach its successor. */
+/**
+ * Keeps what callers know and peers can't: whether they lose calls to this leader, and whether they reach its
+ * successor.
+ *
+ * The leader's peers may reach a voter that the Workers in some region can't. So before the leader hands over, it
+ * nominates that voter in a header of its responses, and the callers probe it. A caller endorses the nominee if all
+ * probes were answered in time. It tolerates the nominee if that is at least no harder to reach than the leader.
+ *
+ * Callers also mark a call if their previous one to this node has failed. The leader samples these marks, and is lossy
+ * if a third of its samples have one. `LeaderPlacement` feeds this class, and `Handover` asks it before a transfer.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 
@@ -6,11 +16,17 @@ const askEveryMs = 3000;
 const asksPerVoter = 4;
 /** A request for probes and an endorsement count for so long. */
 const validMs = 30_000;
-/** A single failure or stall hits many calls at once, and must count only once. */
+/**
+ * The shortest time between two samples. A single failure or stall hits many calls at once, and must count only once.
+ */
 const sampleEveryMs = 250;
 const samples = 24;
 const minLosses = 8;
-/** An endorsement may only show the end of a fault that all nodes had. The last losses of that are reported after it. */
+/**
+ * How many more calls the endorsing region must lose before the leader hands over. Suppose that all nodes had a fault,
+ * which has just ended. The nominee then responds well and is endorsed, and the last losses of that fault are still
+ * reported afterwards.
+ */
 const minLaterLosses = 3;
 
 interface Endorsement {
@@ -61,7 +77,7 @@ export class Nomination {
     if (this.isLossy) {
       // Other regions would endorse a voter that these callers reach no better.
       if (!this.losses.includes(region)) return false;
-      // Most of its responses may be lost.
+      // A lossy leader asks more often, because most of its responses may be lost.
       if (this.endorsedAt(nowMs) === voter || nowMs - this.lossyAskMs < askEveryMs / 3) return false;
       this.lossyAskMs = nowMs;
       this.lossyAsks += 1;

@@ -1,4 +1,11 @@
-/** Detects a leader that callers can't reach although its heartbeats arrive, by the reports that its followers pass on. */
+/**
+ * Detects a leader that callers can't reach although its heartbeats arrive, by the reports that its followers pass on.
+ *
+ * Suppose that calls to the leader fail, while its own calls still get through. Its heartbeats then prevent an
+ * election, and all requests fail. A Worker that can't reach the leader says so to a follower, which passes this report
+ * on in its next exchange with the leader. If reports continue and no caller shows that it hears the leader, the leader
+ * hands over to that follower. Each node has one `OutageReports` for both roles.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Driver } from "../turn/driver.ts";
@@ -27,7 +34,10 @@ export class OutageReports {
   /** The leader that a caller has missed since the last response to it. */
   private missedLeader: NodeId | null = null;
   private outage: Outage | null = null;
-  /** How many requests were accepted until the last report. Null if a call has brought one since. */
+  /**
+   * The count of accepted requests at the last report, by which the next report notices commands that came over
+   * WebSockets. Null if an HTTP call has brought a request since.
+   */
   private accepted: number | null = null;
   /** The last report of this node, and the last time that it handed over although calls arrived. */
   private lastReport = { term: Number.NaN, atMs: Number.NEGATIVE_INFINITY };
@@ -38,10 +48,11 @@ export class OutageReports {
   }
 
   /**
-   * Called for each call of a Worker. That it arrives does not show that the response does.
+   * Called for each call of a Worker. That the call has arrived does not show that the Worker gets this node's
+   * responses.
    *
-   * @param missed a leader that it can't reach
-   * @param isHeard see `internalHeader.unheard`
+   * @param missed a leader that the Worker can't reach
+   * @param isHeard whether the Worker has lately had a prompt response of this node (`internalHeader.unheard`)
    */
   called(missed: NodeId | null, isHeard: boolean, isRequest: boolean): void {
     const { id, leader } = this.host.driver.raft;

@@ -1,4 +1,14 @@
-/** Moves the leadership to the voter that an operator has chosen, or else to the one at which callers would wait least. */
+/**
+ * Moves the leadership to the voter that an operator has chosen, or else to the one at which callers would wait least.
+ *
+ * A write takes a round trip from its caller to the leader, and one from there to the nearest majority. Raft elects any
+ * voter, however far it is from the callers. So the leader counts its requests by the caller's location, in periods of
+ * 10 s, and estimates from distances how long they would wait with each healthy voter as leader. If the same voter is
+ * clearly better in several periods, it gets the leadership.
+ *
+ * First the leader nominates that voter in its responses, so that callers probe whether they reach it (`Nomination`).
+ * The same mechanism replaces a leader to which callers lose many calls.
+ */
 
 import { decodeLocation, estimateRoundTripMs, type Location, locationOf, regionOf } from "../../support/distances.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -20,14 +30,17 @@ export interface LeaderPlacementHost {
 const periodMs = 10_000;
 /** The same voter must be the best one in so many periods in a row. */
 const periods = 3;
+/** A period with fewer requests of callers has no best voter. */
 const minRequests = 3;
+/** How many calls the leader must have made to a voter in a period to consider it healthy. */
 const minCalls = 3;
-/** A single write makes so many. */
+/** The same for a group that is becoming quiescent. A single write makes this many calls to each peer. */
 const minCallsAtRest = 2;
 /** A move must shorten the wait by this factor. */
 const minGain = 1.15;
+/** The assumed time of a write to the disk. */
 const commitMs = 15;
-/** Cloudflare has some 330 data centers. */
+/** The most locations of callers that a period counts. Cloudflare has some 330 data centers. */
 const maxLocations = 512;
 
 interface Period {
@@ -97,7 +110,10 @@ export class LeaderPlacement {
     this.host.peers.health.beginPeriod();
   }
 
-  /** Called after the replies of a peer. Rare requests fill no periods, so the chosen voter takes over when the group begins to rest. */
+  /**
+   * Called after the replies of a peer. A group with rare requests is never awake for several periods. So the voter
+   * that an operator has chosen also takes over when the group becomes quiescent.
+   */
   received(): void {
     const { driver, leaderChoice } = this.host;
     const { voter } = leaderChoice;
@@ -146,7 +162,10 @@ export class LeaderPlacement {
   }
 }
 
-/** A node may run elsewhere than its hint says. On one machine all do. */
+/**
+ * Whether the measured round trip to a voter fits the distance of its location hint. A node may run elsewhere than its
+ * hint says, and in a local cluster all of them do.
+ */
 function isAsFar(link: Link, estimateMs: number): boolean {
   return link.quickestMs >= estimateMs / 2 && link.quickestMs <= 2 * (estimateMs + commitMs);
 }

@@ -1,4 +1,11 @@
-/** Lets a follower probe a leader that callers doubt, and start a pre-vote without waiting for its election timeout. */
+/**
+ * Lets a follower probe a leader that callers doubt, and start a pre-vote without waiting for its election timeout.
+ *
+ * An election timeout takes seconds, and a Worker notices a failed leader much sooner. It then doubts that leader, and
+ * says so in a call to the followers. Its word alone is no evidence, so each follower sends the leader an empty frame,
+ * the probe. If that fails or takes too long, the follower starts a pre-vote, which succeeds only if a majority has
+ * found the same.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -16,13 +23,20 @@ export interface LeaderProbeHost {
   latestMs(): number;
 }
 
-/** More than a round trip around the world with a commit. */
+/**
+ * The shortest time that a follower waits for its probes. It is more than a round trip around the world with a commit.
+ */
 const minPatienceMs = 400;
-/** After a silence of this share of the patience, as much again suffices: a heartbeat is missing by then. */
+/**
+ * If the leader has already been silent for this share of the usual wait, the probes get only this share too. A
+ * heartbeat is missing by then.
+ */
 const overdueShare = 0.6;
-/** Calls also fail in a healthy region, but rarely twice in a row. */
+/** How many probes must fail. Calls also fail in a healthy region, but rarely twice in a row. */
 const attempts = 2;
-/** In a quiescent group the word of one follower suffices for an election, and no heartbeat contradicts it. */
+/**
+ * The same in a quiescent group. There a single follower can cause an election, and no heartbeat would contradict it.
+ */
 const attemptsAtRest = 4;
 
 export class LeaderProbe {
@@ -36,9 +50,12 @@ export class LeaderProbe {
   }
 
   /**
-   * A leader can add entries between a pre-vote and its election. Nodes that have them refuse their votes, and the candidate's term
-   * deposes the leader all the same. So if no successor appears, they start a pre-vote without waiting for their election timeouts.
-   * If only the former leader did, a sick one would win again and again.
+   * Called when the role or the term has changed, to shorten an election that has produced no leader.
+   *
+   * A leader can add entries between a pre-vote and its election. The nodes that have them then refuse their votes, but
+   * the candidate's term deposes the leader all the same. So if no successor appears, those nodes start a pre-vote
+   * without waiting for their election timeouts. If only the former leader did that, a degraded one would win again and
+   * again.
    */
   roleChanged({ role, term }: Pick<Raft, "role" | "term">): void {
     const { driver } = this.host;
@@ -94,7 +111,8 @@ export class LeaderProbe {
     for (let left = responds ? attemptsAtRest : 0; left > 0; left -= 1) {
       if (!isDoubted || !quiescent || (await this.host.peers.callsBack(suspect)) !== false || hasNews()) return;
     }
-    // As a follower it will look healthy, and would get the leadership back.
+    // This leader responds, but can't make calls. As a follower it will look healthy, and without a cooldown it would
+    // get the leadership back.
     if (responds) this.host.handover.startCooldowns();
     const nowMs = this.host.nowMs();
     driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
@@ -111,7 +129,8 @@ export class LeaderProbe {
       const answer = await this.host.peers.probe(leader);
       // An object that has lost its storage still responds, but with a refusal. It can't lead a node whose frames it refuses.
       if (answer.result === "ok") return true;
-      // The load would follow each successor. Such a leader hands over by `OutageReports`, or its heartbeats end.
+      // An overloaded leader counts as responding, because the load would follow each successor. It hands over by
+      // `OutageReports`, or its heartbeats end.
       if (answer.isOverloaded === true) return true;
     }
     return false;

@@ -1,4 +1,14 @@
-/** Lets a follower compare its leader with the other voters, and ask for the leadership if only the leader is degraded. */
+/**
+ * Lets a follower compare its leader with the other voters, and ask for the leadership if only the leader is degraded.
+ *
+ * A region often fails only in part: the leader still sends heartbeats, but many of its calls are slow or lost. It
+ * can't tell whether it or its peers are at fault. So it asks a follower for a survey. A follower also starts one when
+ * Workers keep reporting that they doubt the leader.
+ *
+ * In each round of a survey, the follower probes the leader and the other voters at the same time, with empty frames.
+ * Bad probes of the leader raise a score, and bad probes of the others lower it (`surveyVerdict`). At a high score the
+ * follower asks the leader for a transfer to itself.
+ */
 
 import { members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -20,21 +30,40 @@ export interface LeaderSurveyHost {
 
 const maxRounds = 40;
 const probesPerRound = 2;
+/**
+ * An object may make six calls at once. In a larger group, the two probes of the leader therefore run one after the
+ * other.
+ */
 const maxMembersWithSpareCall = 6;
-/** If the others are probed so often during a call to the leader, chance hits that call half as often, so it counts twice. */
+/**
+ * The others are probed again and again while a slow probe of the leader is open, up to this many times. If they get
+ * that far, a random stall is only half as likely to be the cause, so a bad probe of the leader counts twice.
+ */
 const maxPasses = 3;
-/** If no call to the leader is bad in so many rounds in a row, the further ones test the voters' own commits and calls. */
+/**
+ * If the leader passes so many rounds in a row, the survey tests the other direction. Each voter is then asked to
+ * commit a write and to call this node back.
+ */
 const roundsOneWay = 4;
-/** These write rows, so a survey ends if so many of them find nothing. */
+/** Those rounds write billed rows, so the survey ends if so many of them find nothing. */
 const cleanRoundsBack = 3;
-/** A voter with so many open probes gets no more: they would hold the calls that an object may make at once. */
+/**
+ * A voter with so many unanswered probes gets no more, because they would use up the calls that an object may make at
+ * once.
+ */
 const maxOpenProbes = 4;
-/** Trouble that is not the leader's goes on, so the pause between two surveys doubles. */
+/** The pause between two surveys. It doubles, because trouble that is not the leader's fault goes on after a survey. */
 const firstPauseMs = 2000;
 const maxPauseMs = 30_000;
-/** A leader with too much work looks slow, and so would each successor. One that is well for so long can bear the load. */
+/**
+ * An overloaded leader looks slow, and so would each successor. So a node that has just claimed the leadership ignores
+ * slow calls until it has been well for this long, which shows that it can bear the load.
+ */
 const probationMs = 10_000;
-/** A survey that the leader asks for comes first, because it chooses the nearest follower. */
+/**
+ * How long callers must have doubted the leader before a follower starts a survey by itself. A survey that the leader
+ * asks for should come first, because the leader chooses the nearest follower.
+ */
 const minDoubtMs = 6000;
 
 export class LeaderSurvey {
@@ -179,7 +208,7 @@ export class LeaderSurvey {
       link.openProbes += 1;
       void this.host.peers.probe(voter).then((answer) => {
         link.openProbes -= 1;
-        // The load would follow each successor.
+        // An overloaded voter counts as responding, because the load would follow each successor.
         resolve(answer.result === "ok" || answer.isOverloaded === true);
       });
     }

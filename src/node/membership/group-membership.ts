@@ -1,4 +1,14 @@
-/** A node's membership in its group: its own state, its peers' identities, and the validation of their frames. */
+/**
+ * A node's membership in its group: its own state, its peers' identities, and the validation of their frames.
+ *
+ * Raft assumes that a node never loses its storage, and that all nodes with the same group name belong together.
+ * Neither is certain here: an object can come back empty, a removed node can return, and a group can be recovered by
+ * force or deleted and created again.
+ *
+ * So each frame (the body of a call between two nodes) names the group's id and the random storage ids of both nodes.
+ * `FrameValidator` checks them before the core sees any message. `GroupMembership` keeps what that needs, and this
+ * node's standing: joining, member, or retired for good. A founder is a node of the group's first configuration.
+ */
 
 import { maxElectionMs } from "../../settings/timing.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
@@ -61,7 +71,10 @@ export class GroupMembership {
   private readonly seen: Map<NodeId, string>;
   private readonly joined: boolean;
   private admitted: boolean;
-  /** See `StoredMembership.absentIndex`. */
+  /**
+   * A log index at which a leader has found this node to be no member, or -1. Additions up to there do not count
+   * (`askedAgain`).
+   */
   private absentIndex: number;
   /** Whether the configuration in force lists this very storage. */
   private isNamed = false;
@@ -160,8 +173,9 @@ export class GroupMembership {
   }
 
   /**
-   * Called when this node waits already, and is asked to join again. The group may have added and removed it meanwhile. If the node
-   * counted that addition, it could take that removal for its own end, although it is a voter again.
+   * Called when this node already waits to join, and is asked to join again. The group may have added and removed it
+   * meanwhile. While it catches up it would apply both changes, and take that old removal for its own end, although it
+   * is a voter again. So it ignores all additions up to the index of this request.
    */
   askedAgain({ appliedIndex }: JoinRequest): void {
     if (appliedIndex <= Math.max(this.absentIndex, 0)) return;
@@ -310,7 +324,7 @@ export class FrameValidator {
     if (standing === "fenced" || standing === "superseded") {
       throw refused({ code: "fenced", message: `${node} takes no part: ${reason}` });
     }
-    // Its vote would count for a former node of the same name.
+    // The sender knows no storage by this name, so it would count this node's vote for a former node of the same name.
     if (standing === "joining" && toStorageId === "") {
       const message = `${node} is waiting to join the group, and ${from} does not know that yet`;
       throw refused({ code: "joining", message });

@@ -1,10 +1,15 @@
 /**
  * Records the nodes that may have a group's log, outside of the nodes' own storages.
  *
- * Any call may create an object, and callers take its location hint from wrangler.toml or from an id such as `r1-weur`. So
- * any other id is recorded only after its object has responded to a call with its hint. The record can be unreachable, so
- * a node that joins with a hint also records itself in its region. A voter without a leader asks the recorded nodes,
- * because all its peers may have been replaced.
+ * Suppose that a group began on `n1` alone, and has since moved to other nodes. If `n1` loses its storage, its next
+ * call would create an empty group of the same name. So each group has one more object, the record, which lists every
+ * node that has ever joined. A founder (a node of the first configuration) without a log asks the recorded nodes before
+ * it begins. A voter without a leader asks them too, because all its peers may have been replaced.
+ *
+ * Any call may create an object, and callers take its location hint from wrangler.toml or from an id such as `r1-weur`.
+ * So any other id is recorded only after its object has responded to a call with its hint. The record can be
+ * unreachable, so a node that joins with a hint also records itself in a second record in its own region. The epoch
+ * tells a group from deleted ones of the same name.
  */
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
@@ -44,10 +49,11 @@ export class MemberRecord {
   }
 
   /**
-   * Adds nodes of a group, and returns those that were recorded before.
+   * Adds nodes of a group, and returns those that were recorded before. A founder that adds itself must learn whether
+   * it has existed before with another storage. So the result leaves it out if this is its first storage in this epoch.
+   * It then also leaves out the other founders of the same group.
    *
-   * @param storageId that of a founder which adds itself, then a blank and the id of its group. If that is its first one in this
-   *   epoch, the result leaves it out, and the other founders of the same group too
+   * @param storageId only from such a founder: the id of its storage, a blank, and the id of its group
    */
   add(ids: readonly NodeId[], epoch: number, storageId: string | null): readonly NodeId[] {
     const others = (): NodeId[] => {
@@ -112,7 +118,10 @@ export async function recordMembers(
 }
 
 const callTimeoutMs = 5000;
-/** Twice the slowest round trips that were measured on the network. The first request of a group has time for an election after it. */
+/**
+ * How long a founder without a log postpones its election for nodes that do not respond. It is twice the slowest round
+ * trips that were measured on the network. The first request of a group still has time for an election after it.
+ */
 export const maxPostponementMs = 3500;
 
 /**

@@ -1,4 +1,10 @@
-/** Adds the nodes that have joined a group to its record of members, until the record confirms them. */
+/**
+ * Adds the nodes that have joined a group to its record of members, until the record confirms them.
+ *
+ * The record is a separate object that lists all nodes which may have the group's log (`MemberRecord`). Deletions,
+ * recoveries and nodes that have lost their storage find the members there. It may be unreachable when a node joins. So
+ * each member stores which nodes are not confirmed yet, and repeats the call from its alarm, with growing pauses.
+ */
 
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -14,9 +20,9 @@ export interface RecorderHost {
   arm(deadlineMs: number): void;
 }
 
-/** The timeout of a call. */
+/** The shortest pause between two calls to the record, which is the timeout of one. */
 const minPauseMs = 5000;
-/** An idle group whose record is lost for good must cost little. */
+/** The longest pause. An idle group whose record is lost for good must cost little. */
 const maxPauseMs = 3_600_000;
 /** Between these two, a pause is this share of the time for which the record has been silent. */
 const pauseShare = 1 / 8;

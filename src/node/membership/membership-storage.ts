@@ -1,4 +1,10 @@
-/** Stores a node's membership state, the storage ids of its peers, and its last recovery. */
+/**
+ * Stores a node's membership state, the storage ids of its peers, and its last recovery.
+ *
+ * These are the facts about a node's place in its group that the replicated log does not contain. They say whether the
+ * node has left for good, by which random storage id it knows each peer, and which nodes it still has to notify after a
+ * forced recovery. `GroupMembership`, `MemberRecorder` and `RecoveryNotices` read and write them.
+ */
 
 import type { MemberSpecification, MemberStatus } from "../../protocol/calls.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -23,7 +29,10 @@ export interface StoredMembership {
   readonly firstConfiguration: Configuration;
   /** Whether the group has ever added this storage as a member. */
   readonly admitted: boolean;
-  /** Until then: an entry after which a leader has found that this node is no member. Earlier additions do not count. */
+  /**
+   * Only while it is not admitted: a log index at which a leader has found this node to be no member. Additions of this
+   * node up to that index do not count.
+   */
   readonly absentIndex?: number;
   readonly retirement: Retirement | null;
 }
@@ -38,7 +47,10 @@ export interface StoredRecovery {
   } | null;
   /** Members of the former group that may not know of the recovery. */
   readonly untold: readonly NodeId[];
-  /** While a restore has made this node the only member: the members that the group gets back, also from a repetition. */
+  /**
+   * Set while a restore has made this node the only member: the members that the group gets back. It is stored so that
+   * a repetition of an interrupted restore still knows them.
+   */
   readonly returning?: readonly MemberSpecification[] | undefined;
 }
 
@@ -92,7 +104,7 @@ export class MembershipStorage {
     this.sql.exec("UPDATE raft_membership SET admitted = 1");
   }
 
-  /** 0.2.0 reads a negative number as "not admitted", too. */
+  /** The index is stored as a negative number in the column `admitted`, which 0.2.0 also reads as "not admitted". */
   saveAbsentIndex(index: number): void {
     this.sql.exec("UPDATE raft_membership SET admitted = ?", -index);
   }
@@ -127,7 +139,10 @@ export class MembershipStorage {
     return row === undefined ? { joined: [], unrecorded: [], sinceMs: 0 } : (JSON.parse(row.text) as StoredRecording);
   }
 
-  /** A table of its own would need a page, which a full disk does not have. 0.2.0 deletes this row. */
+  /**
+   * Stores it as a row of `raft_peers`, because a table of its own would need a page, which a full disk does not have.
+   * 0.2.0 deletes this row.
+   */
   saveRecording(recording: StoredRecording): void {
     this.savePeer(memberRecord.node, JSON.stringify(recording));
   }

@@ -1,4 +1,14 @@
-/** Sends other nodes empty frames, whose identities show lost storages, removals and recoveries. */
+/**
+ * Sends other nodes empty frames, whose identities show lost storages, removals and recoveries.
+ *
+ * Raft sends no messages that would tell a node that it no longer belongs to its group. It may have been removed while
+ * it was away, its storage may be a new one after a loss, or another survivor may have recovered the group without it.
+ *
+ * A frame is the body of a call between two nodes, and names the group and both storages. A receiver that knows better
+ * refuses it with the reason, and `FrameValidator` then retires this node. So a frame without messages serves as a
+ * probe, and this class decides when to send one. Besides its members, it asks the recorded nodes: all that have ever
+ * joined the group (`MemberRecord`).
+ */
 
 import type { NodeStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -44,7 +54,8 @@ export class PeerProbes {
   /**
    * Asks the other members whether this node was removed, if it may have missed that.
    *
-   * @param isStaleRead any other call wakes a leader that has kept its term, and its round then shows the same
+   * @param isStaleRead a quiescent leader that has kept its term asks only for a stale read. Any other call wakes it,
+   * and its heartbeats then show the same
    */
   checkRemoval(isStaleRead: boolean): void {
     const { driver, membership } = this.host;
@@ -54,7 +65,10 @@ export class PeerProbes {
     this.ask(this.removalCheck, members);
   }
 
-  /** A read without the leader reaches only voters, and a learner may be the only one that knows of a recovery or a deletion. */
+  /**
+   * Called for a quorum read, which reaches only voters. A learner may be the only node that knows of a recovery or a
+   * deletion, so it is probed.
+   */
   checkLearners(): void {
     if (this.isDue(this.learnerCheck, true)) this.ask(this.learnerCheck, this.host.driver.raft.configuration.learners);
   }
@@ -235,5 +249,8 @@ export class RemovalCheck {
   }
 }
 
-/** Clients that only read stale states must not keep a quiescent group in memory. */
+/**
+ * The shortest time between two such checks. Clients that only read stale states must not keep a quiescent group in
+ * memory.
+ */
 const inquiryEveryMs = 60_000;

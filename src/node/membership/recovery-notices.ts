@@ -1,8 +1,13 @@
 /**
  * Notifies the former members of a recovered group, until each one has replied.
  *
- * An idle group sends them too, for 30 days, because the former majority may have removed the survivor and kept all
- * clients.
+ * In a forced recovery, an operator makes one surviving node a new group, because the majority seems to be lost. If
+ * that majority was only cut off, two groups of the same name accept writes. So the new group keeps calling the former
+ * members, which stop as soon as they see its id.
+ *
+ * An idle group sends these notices too, for 30 days, because the former majority may have removed the survivor and
+ * kept all clients. `NodeLifecycle` sends them when the node starts and from its alarm, and each client's call does
+ * too.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -21,11 +26,15 @@ export interface NoticesHost {
 }
 
 /**
- * While clients call, two groups that can reach each other coexist for this long, plus the timeout of a lost call. Calls to a lost member
- * cost less than calls to a live one.
+ * The shortest pause between two notices, which applies while clients call. Two groups that can reach each other then
+ * coexist for at most this long, plus the timeout of a lost call. Calls to a lost member cost less than calls to a live
+ * one.
  */
 const minPauseMs = 1000;
-/** An idle group whose former members are lost for good must cost little, and in the end nothing. */
+/**
+ * The longest pause. An idle group whose former members are lost for good must cost little, and after `repeatsForMs`
+ * nothing.
+ */
 const maxPauseMs = 3_600_000;
 const repeatsForMs = 30 * 24 * maxPauseMs;
 /** Between the two limits, the pause of an idle group is this share of the time since the recovery. */
@@ -59,8 +68,9 @@ export class RecoveryNotices {
   }
 
   /**
-   * Called when the node starts, and when its alarm fires. The former majority may have removed this node and kept all clients. It would
-   * then acknowledge writes until the first call to this node, which ends that group with all of them.
+   * Called when the node starts, and when its alarm fires. The former majority may have removed this node and kept all
+   * clients. Without these notices it would acknowledge writes until some client called this node. That would end the
+   * former group, and lose all those writes.
    */
   repeat(nowMs: number): void {
     const ageMs = nowMs - this.host.recoveredAtMs;

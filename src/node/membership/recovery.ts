@@ -1,4 +1,10 @@
-/** Makes a group of one surviving node when a majority of the voters is gone for good. */
+/**
+ * Makes a group of one surviving node when a majority of the voters is gone for good.
+ *
+ * Raft can neither elect a leader nor change its members without a majority. So an operator can force a recovery, which
+ * rewrites the storage of one stopped node, the survivor, outside of the protocol. Committed writes can be lost by
+ * that. `LifecycleCalls.recover` calls this module, and so does the restore of an export.
+ */
 
 import { fieldsIn } from "../../protocol/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
@@ -43,7 +49,10 @@ export interface SurvivorPosition {
   readonly exportId?: string;
 }
 
-/** For a clock that is far behind. */
+/**
+ * The new log begins at an index that is taken from the clock. If the clock is too far behind for that, it begins this
+ * many indexes after the old one.
+ */
 const skippedIndexes = 100_000_000_000;
 /** How much of the log is applied at a time. */
 const maxApplyBytes = 8 * 1024 * 1024;
@@ -78,7 +87,7 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
     if (isStorageFull(messageOf(error))) survivor.applying?.(last);
     throw error;
   }
-  // Both belong to the former log.
+  // The outgoing and the incoming snapshot belong to the former log.
   snapshots.closeCut();
   snapshots.discardStaging();
   const term = now.term + 1;

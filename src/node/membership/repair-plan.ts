@@ -1,7 +1,16 @@
 /**
  * Decides the next step of a group's repair.
  *
- * The stored time only makes a replacement due. The present leader must also fail to reach the node.
+ * With `RAFT_REPAIR`, a group replaces a member that has lost its storage or has been unreachable for long. A
+ * replacement has three stages: it is planned, the new node is added as a learner, and the two are swapped when that
+ * has caught up. The group is whole when no member is missing and no replacement is under way.
+ *
+ * A seat is the membership of one original node, and a stand-in is the node that has it meanwhile. A whole group still
+ * has chores: it returns each seat to its original node, and empties the replaced nodes, which deletes their data.
+ *
+ * This class only decides, from the stored `RepairState` and the present health of the members. `Repairer` performs the
+ * step. The stored time since which a node is missing only makes its replacement due. The present leader must also fail
+ * to reach the node.
  */
 
 import type { Repair } from "../../env.ts";
@@ -54,7 +63,7 @@ export type RepairStep =
     }
   /** The new node has to be created. The next step depends on the outcome. */
   | { readonly kind: "join"; readonly replacement: Replacement }
-  /** The record of members has to be read. */
+  /** The record of members has to be read, to find the seats of stand-ins that a leader of 0.3.0 has added. */
   | { readonly kind: "trace" }
   /** A replaced node has to delete its data. */
   | { readonly kind: "empty"; readonly id: NodeId }
@@ -126,7 +135,11 @@ export class RepairPlan {
     return this.change(report, { replacement, standIns: postponed(state.standIns, old, nowMs) });
   }
 
-  /** Home is calm if the learner stays well there for as long as a member may be missing. Any repair goes first. */
+  /**
+   * Continues the return of a seat. The original node first joins as a learner. Its region counts as healthy again if
+   * it stays well for as long as a member may be missing. If any other member goes missing, the return is canceled,
+   * because a repair goes first.
+   */
   private advanceReturn(replacement: Replacement): RepairStep | null {
     const { state, configuration, settings, nowMs } = this.view;
     const { old, by, votes, stage, sinceMs } = replacement;
@@ -144,7 +157,10 @@ export class RepairPlan {
     return isCalm ? this.swap(replacement) : null;
   }
 
-  /** Perhaps only the seat's own object is sick, so a displaced seat tries a new one in its region next. */
+  /**
+   * Gives up a return. Perhaps only the original node's object is sick, and not its region. So if the stand-in is in
+   * another region, a new object in the seat's own region is tried next.
+   */
   private abandonReturn(replacement: Replacement, reason: string): RepairStep {
     const report = { ...reportOf("abandoned", replacement), reason };
     if (!displacedIn(this.view).some(({ seat }) => seat.id === replacement.by)) {
@@ -168,7 +184,10 @@ export class RepairPlan {
     return this.view.state.fingerprint !== fingerprintOf(this.view.configuration);
   }
 
-  /** An operator who changes the members of a damaged group may have further changes in mind. */
+  /**
+   * Pauses the repair, because an operator has changed the members of a damaged group and may have further changes in
+   * mind.
+   */
   private yieldToOperator(): RepairStep {
     const { state, configuration, settings, nowMs } = this.view;
     const { replacement } = state;

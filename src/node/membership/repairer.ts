@@ -1,4 +1,14 @@
-/** Replaces the missing members of a group: the leader examines its peers, and proposes each step of the repair. */
+/**
+ * Replaces the missing members of a group: the leader examines its peers, and proposes each step of the repair.
+ *
+ * With `RAFT_REPAIR`, a member that has lost its storage or stays unreachable is replaced without an operator. In each
+ * round the leader calls its silent peers to find out why they are silent, asks `RepairPlan` for the next step, and
+ * performs it. The progress is part of the group's configuration, so the next leader can continue.
+ *
+ * A group is whole when no member is missing and no replacement is under way. It may still have chores for later, such
+ * as deleting the data of a replaced node. An idle group has no heartbeats, so this class also says when the alarm has
+ * to wake it for such work.
+ */
 
 import { type Env, readRepair, type Repair } from "../../env.ts";
 import {
@@ -51,10 +61,13 @@ export interface RepairerHost {
   nowMs(): number;
 }
 
-/** What follows from one configuration. */
+/** The state of the repair in one configuration, with the time of its next chore. */
 type Known = SeatView & { readonly choreMs: number };
 
-/** Null if the configuration has changed since the step began, or this node may no longer take it. */
+/**
+ * Returns a new plan after a wait. Null if the configuration has changed since the step began, or if this node may no
+ * longer take the step.
+ */
 type Replan = () => RepairPlan | null;
 
 type Findings = ReadonlyMap<NodeId, Health>;
@@ -151,7 +164,10 @@ export class Repairer {
     }
   }
 
-  /** A peer that responds with its own storage is `unknown`. It may run another release, which a new object would run too. */
+  /**
+   * Finds out why a peer is silent. If it responds with the expected storage, its health is `unknown`, and it is not
+   * replaced. It may run another release, which a new object would run too.
+   */
   private async examine(id: NodeId): Promise<Health> {
     const { membership, driver } = this.host;
     const callee = { group: membership.identity.group, node: id, hint: membership.hintOf(id) };
@@ -203,7 +219,10 @@ export class Repairer {
     return true;
   }
 
-  /** A group with few requests would never move its leader back to its callers. */
+  /**
+   * Returns the leadership to a node that led before it was replaced. A group with few requests would never move its
+   * leader back to its callers by itself.
+   */
   private async handBack(id: NodeId): Promise<void> {
     const { driver, leaderChoice, administration } = this.host;
     const isChosen = driver.raft.configuration.voters.some((voter) => voter === leaderChoice.voter);

@@ -1,7 +1,13 @@
 /**
  * Tracks the seats that a repair has given to other nodes, until their own nodes have them again.
  *
- * A seat returns to its original id, because new isolates ask the nodes of wrangler.toml first.
+ * Suppose that `n1` in `weur` is lost, and a repair replaces it by `r1-weur`. The seat is what the operator had
+ * planned: the id `n1` with its region, which is the seat's home. `r1-weur` is its stand-in. A stand-in outside of the
+ * home is displaced.
+ *
+ * A seat later returns to its original id, because new isolates ask the nodes of wrangler.toml first. That return, and
+ * the deletion of a replaced node's data, are chores, each with a time at which it is due. These pure functions compute
+ * the seats and chores of a `RepairState` for `RepairPlan`.
  */
 
 import { parseSuccessor } from "../../env.ts";
@@ -56,7 +62,10 @@ export function standInOf({ standIns }: RepairState, id: NodeId): StandIn | unde
   return standIns.find((one) => one.id === id);
 }
 
-/** The members that a leader of 0.3.0 has put in place of others. It did not store their seats. */
+/**
+ * The members that a leader of 0.3.0 has put in place of others. It did not store their seats, so `afterTracing` has to
+ * find them.
+ */
 export function untracedIn({ configuration, state }: SeatView): readonly NodeId[] {
   const isKnown = (id: NodeId): boolean => state.traced.includes(id) || id === state.replacement?.by;
   return members(configuration).filter((id) => isSuccessor(state, id) && !isKnown(id));
@@ -75,7 +84,8 @@ export function afterSwap(view: SeatView, { old, by, region, votes }: Replacemen
   const { voters } = configuration;
   const replaced = withReplaced(state, [old], nowMs);
   if (untracedIn(view).includes(old)) return { replaced };
-  // The leader of a displaced group may only have taken over from another failed one.
+  // Only one seat gets the leadership back. If another already has that mark, this node may only have taken over from
+  // that failed leader.
   const hasLed =
     state.missing.some((one) => one.id === old && one.hasLed) && !state.standIns.some((one) => one.seat.hasLed);
   const seat = standInOf(state, old)?.seat ?? { ...seatOf(old, voters, (id) => homeOf(view, id)), hasLed };

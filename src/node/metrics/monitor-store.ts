@@ -1,4 +1,11 @@
-/** The storage of the monitor: notes on each group, and the counts of the API's requests. */
+/**
+ * The storage of the monitor: notes on each group, and the counts of the API's requests.
+ *
+ * The monitor is a single Durable Object of the deployment, without replication (`monitorObject`). The Worker keeps
+ * there what it last learned about each group, such as its health and its last backup, so that it need not wake idle
+ * groups to ask. These notes are JSON that this class does not interpret. `ReplicatedObject` creates a `MonitorStore`
+ * for each call to that object. A series is the count of requests with one group, status and token.
+ */
 
 import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -9,7 +16,10 @@ const maxSeries = 1000;
 const keepSeriesMs = 7 * 24 * 3_600_000;
 const saveEveryMs = 60_000;
 
-/** Outside of the object, because its isolate usually outlives its hibernation. A timer that saves them would be billed. */
+/**
+ * The counts that are not stored yet. They are kept outside of the object, because its isolate usually outlives its
+ * hibernation. A timer that saves them would be billed.
+ */
 const unsaved = { series: new Map<string, RequestCount>(), savedAtMs: Number.NEGATIVE_INFINITY };
 
 type StoredCount = RequestCount & { readonly atMs?: number };

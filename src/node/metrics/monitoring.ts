@@ -1,4 +1,12 @@
-/** A node's part in the monitoring of its deployment, which needs no calls to idle groups. */
+/**
+ * A node's part in the monitoring of its deployment, which needs no calls to idle groups.
+ *
+ * To report the health of a deployment, the Worker surveys its groups: it asks their nodes for their status, and stores
+ * the reports in one object, the monitor. Asking thousands of idle groups each time would be expensive. So an idle node
+ * promises to notify the monitor when it next wakes, and until that notice the stored report counts as current.
+ *
+ * `NodeMonitoring` keeps this promise across restarts. It also stores the node's billed usage (`UsageMeter`).
+ */
 
 import { fullAt } from "../../protocol/calls.ts";
 import { maxIdleAgeMs, type NodeUsage } from "../../protocol/monitor.ts";
@@ -27,17 +35,23 @@ const format = 1;
 interface StoredMonitoring {
   readonly format: number;
   readonly usage: StoredUsage;
-  /** The idle index that a survey has seen. The monitor relies on it until this node notifies it. */
+  /**
+   * The last index of the log when a survey found this node idle. The monitor relies on that report until this node
+   * notifies it.
+   */
   readonly surveyedIndex?: number | undefined;
 }
 
 const retryMs = 30_000;
-/** An idle node pauses for this share of its idle time, if that is longer. */
+/** An idle node repeats a failed notice after this share of its idle time, if that is longer than `retryMs`. */
 const pauseShare = 1 / 8;
-/** A restart of an awake node loses the counts of this time. */
+/** How often an awake node saves its usage. A restart loses the counts since then. */
 const saveEveryMs = 300_000;
 
-/** Its record is saved with the row that says whether the node is quiescent, and by alarms. No request writes a row for it. */
+/**
+ * The record is saved with the row that says whether the node is quiescent, and by alarms. So no request writes a row
+ * for it.
+ */
 export class NodeMonitoring {
   private readonly meter: UsageMeter;
   private readonly driver: MonitoredDriver;

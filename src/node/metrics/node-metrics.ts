@@ -1,4 +1,11 @@
-/** Counts the events of a node, logs those that an operator should see, and publishes its metrics (Prometheus text 0.0.4). */
+/**
+ * Counts the events of a node, logs those that an operator should see, and publishes its metrics (Prometheus text
+ * 0.0.4).
+ *
+ * `NodeMetrics` has the counters and histograms, in memory only, and writes the text for the call `metrics`. The three
+ * tables below give each metric its name and help text. `NodeEvents` is the observer that the driver and the other
+ * parts of a node call. It turns each event into a count and, if an operator should see it, into a log line.
+ */
 
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";

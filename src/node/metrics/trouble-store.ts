@@ -1,4 +1,10 @@
-/** The monitor's record of failed and slow requests, in one row, so that a report from an isolate costs one write. */
+/**
+ * The monitor's record of failed and slow requests, in one row, so that a report from an isolate costs one write.
+ *
+ * Each isolate of the Worker collects its failed and slow requests, and reports them to the monitor, a single object of
+ * the deployment. `MonitorStore` adds them up here. A series is the count for one error code, or for `slow`, in one
+ * group. The latest log lines are kept too.
+ */
 
 import { addTrouble, maxRecentLines, type Troubles } from "../../protocol/monitor.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -9,7 +15,7 @@ const maxIds = 200;
 const keepSeriesMs = 7 * 24 * 3_600_000;
 
 interface Stored extends Troubles {
-  /** Of the latest reports. */
+  /** The ids of the latest reports, so that a repeated one is not added twice. */
   readonly ids: readonly string[];
   /** When each series last grew. */
   readonly grownMs: Readonly<Record<string, number>>;

@@ -1,4 +1,13 @@
-/** Stores snapshots that bring the definitions of their tables along, which replace all tables of the receiver. */
+/**
+ * Stores snapshots that bring the definitions of their tables along, which replace all tables of the receiver.
+ *
+ * `SqlSnapshots` sends only rows, so the receiver must already have the same tables. That fails if commands create and
+ * alter tables, as those of a replicated class do: a node that is behind has an older schema. So this store first sends
+ * one more table, whose rows are the `CREATE` statements of the others.
+ *
+ * The cut is the state that the sender preserves while it sends the pages. A bare cut stores nothing, and ends with the
+ * next command. The receiver stages the rows in copies of the tables, and replaces its own after the last page.
+ */
 
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
@@ -27,10 +36,14 @@ import { hasForeignKeys, stagedPrefix, TableStaging } from "./table-staging.ts";
 
 /** The first table of each snapshot. */
 export const definitionsTable = "snapshot_definitions";
-/** That table and its cut take four pages of the database. */
+/** The space that this table and its cut take before they have rows: four pages of the database. */
 const emptyDefinitionsBytes = 4 * 4096;
 
-/** Definitions travel by name. A statement without effect has the order of creation, because any receiver can run it. */
+/**
+ * The receiver has to create tables with foreign keys in the sender's order, but the definitions arrive sorted by name.
+ * So each such table carries its position at the end of this statement. It has no effect, so a receiver that does not
+ * know it can run it like the others.
+ */
 const positionMark = "SELECT 'raft_position' WHERE 0 LIMIT ";
 
 export class DefinedSnapshots implements SnapshotStore {
@@ -39,7 +52,10 @@ export class DefinedSnapshots implements SnapshotStore {
   protected readonly rows: SqlSnapshots;
   private readonly stagings: TableStaging;
   private readonly transaction: (work: () => void) => void;
-  /** The definitions of a cut that has no table for them. They begin its first page. */
+  /**
+   * The definitions for a cut that does not store them in `definitionsTable`. They are put at the start of its first
+   * page.
+   */
   protected bareDefinitions: RowBlock | null = null;
 
   /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */

@@ -1,7 +1,13 @@
 /**
  * Stores the snapshots of a user's state machine, and keeps them from changing what its commands do.
  *
- * A state machine may change its tables when it starts, so its transfers end with the instance.
+ * While a node sends a snapshot, it has an open cut: triggers that save each row before a command changes it. Only that
+ * node has them, and all nodes must get the same results. But the triggers add to `rowsWritten`, and can make a
+ * statement fail. So the state machine's SQL runs through this class, which corrects the count, and restarts the node
+ * after an error that the triggers may have caused.
+ *
+ * This is the default store of `ReplicatedObject`. A state machine may change its tables when it starts, so its
+ * transfers end with the instance.
  */
 
 import { assert } from "../../raft/assert.ts";
@@ -20,19 +26,25 @@ import { hasForeignKeys, stagedPrefix } from "./table-staging.ts";
 
 type Values = readonly (SqlValue | Uint8Array)[];
 
-/** Counts the rows that the open cut has saved. */
+/** The name of a table with one number: how many rows the open cut has saved. */
 const counter = '"raft_cut_ (saved)"';
 const resetCounter = `UPDATE ${counter} SET count = 0`;
 const creation = /\bcreate\s+table\b/i;
 const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
-/** No other statement runs the triggers of a cut. `replace` is also a function, but the statement has `into`. */
+/**
+ * A statement without one of these words does not run the triggers of a cut. `replace` is left out, because it is also
+ * a function, and the statement of that name has `into`.
+ */
 const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
 /** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
 const commonError = /constraint failed|syntax error|no such |already exists/;
 
 /**
- * Rows alone go into the receiver's own tables, which releases up to 0.2.0 understand. The definitions come along if the rows are
- * not the whole state. The state is never emptied, because a state machine may not be able to start without its rows.
+ * A snapshot has one of two forms. If the tables are plain and fixed, it has only their rows, which go into the
+ * receiver's own tables. Releases up to 0.2.0 understand that form. Otherwise it has the definitions too.
+ *
+ * A receiver that is short of space never deletes its state first, because a user's state machine may not be able to
+ * start without its rows.
  */
 export class MachineSnapshots extends DefinedSnapshots {
   machine: Pick<StateMachine, "tables" | "changesTables"> = { tables: [] };
@@ -224,7 +236,11 @@ export class MachineSnapshots extends DefinedSnapshots {
     return this.schema().flatMap((entry) => (entry.type === "table" && !isVirtual(entry) ? entry.name : []));
   }
 
-  /** The state machine could catch an error that only this node has. The next instance applies the command as all others do. */
+  /**
+   * Runs a statement of the state machine. An error of the disk or of a cut happens only on this node, and the state
+   * machine could catch it and continue with another result. So such an error ends the instance, and the next one
+   * applies the command as all other nodes do.
+   */
   private exec<Row extends SqlRow>(statement: string, bindings: Values): SqlCursor<Row> {
     if (creation.test(statement)) this.onCreation?.();
     const tokens = this.isCounting ? tokensOf(statement) : [];

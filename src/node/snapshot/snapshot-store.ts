@@ -1,4 +1,11 @@
-/** The storage of outgoing and incoming snapshots, as the driver needs it. */
+/**
+ * The storage of outgoing and incoming snapshots, as the driver needs it.
+ *
+ * A snapshot is no file here. It is the state machine's tables at one index, sent in small pages while the leader goes
+ * on applying commands. The sender opens a cut, which preserves that state by saving each row before its first change.
+ * The receiver stages the pages in copies of the tables, and installs them all at once. `SqlSnapshots` implements this
+ * interface, and two other stores build on it.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
@@ -19,7 +26,10 @@ export interface OutgoingSnapshot {
 /** The `peer` of a snapshot that the Worker reads. No node has this id. */
 export const exportPeer = "";
 
-/** To save the progress with each page would take as long as to read a third of the page. */
+/**
+ * The sender stores its progress only after this many pages. To store it with each page would take as long as reading a
+ * third of the page.
+ */
 export const maxUnsavedPages = 16;
 
 /** A page of a snapshot, in a format that only stores of the same kind know. */

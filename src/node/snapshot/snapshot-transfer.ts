@@ -1,8 +1,13 @@
 /**
  * Transfers a snapshot to a peer: page after page, each when the previous one is staged, until it can be installed.
  *
- * Pages are small, because writes wait for them. Saving the progress takes a commit, so a restarted leader reads some
- * pages again.
+ * `SnapshotSender` opens a cut, which preserves the state at one index while commands go on, and reads its pages.
+ * `SnapshotReceiver` stages each page, which stores it beside its present tables, and responds with the number of pages
+ * that it has. So a lost or repeated page does no harm. `Snapshots` owns both, and `SnapshotStore` does their work on
+ * the storage.
+ *
+ * Pages are small, because writes wait while one is read. Saving the progress takes a commit, so it is done only now
+ * and then, and a restarted leader reads some pages again.
  */
 
 import { MalformedError } from "../../bytes/records.ts";
@@ -53,7 +58,10 @@ export interface SenderLimits {
 /** Pages are small, because reads and writes wait while one is made. */
 export const defaultSenderLimits: SenderLimits = { maxPageBytes: 256 * 1024, cutIdleMs: 30_000 };
 
-/** Each page takes a round trip, so a timing for distant nodes has larger ones. The size must outlast a restart of the sender. */
+/**
+ * Returns the size of a page. Each page takes a round trip, so a timing for distant nodes gets larger ones. The size
+ * depends only on the configuration, because a restarted sender has to read the same pages again.
+ */
 export function pageBytesFor({ heartbeatMs }: { readonly heartbeatMs: number }): number {
   return defaultSenderLimits.maxPageBytes * (heartbeatMs >= distantHeartbeatMs ? 4 : 1);
 }
@@ -65,9 +73,12 @@ const maxFailures = 16;
 
 /** A page is in memory as it was read, as the body of its call, and as the platform's copy of that. */
 const pageCopies = 3;
-/** Longer than any call to a peer. */
+/** How long a page counts in the isolate's memory at most, which is longer than any call to a peer. */
 const pageLeaseMs = 15_000;
-/** A receiver gets this many reminders within `cutIdleMs`, so some may be lost. */
+/**
+ * While the sender waits for memory, it reminds the receiver to keep the staged pages (`keepOpen`). It does so this
+ * many times within `cutIdleMs`, so some reminders may be lost.
+ */
 const reminders = 6;
 
 /** The state of the transfer after an answer; `waiting` for memory; `over` if it had already ended. */
@@ -85,7 +96,10 @@ export class SnapshotSender {
   private cut: OutgoingSnapshot | null;
   /** The page that is being sent. */
   private underWay: SnapshotPage | null = null;
-  /** The memory of that page, or the next one's place in the queue. Each page has a new share, so transfers alternate. */
+  /**
+   * The part of the isolate's memory for that page, or the next page's queue position. Each page gets a new share, so
+   * the transfers of several groups alternate.
+   */
   private share: Share | undefined;
   /** When the receiver was last sent a page or a reminder. */
   private sentAtMs = Number.NEGATIVE_INFINITY;
@@ -288,7 +302,10 @@ export class SnapshotSender {
   }
 }
 
-/** Rows that just exceed what a page of an index holds take this multiple of their size in addition. */
+/**
+ * A page can take this multiple of its size in addition when it is stored. That happens with rows that are just too
+ * long for a page of an SQLite index.
+ */
 const worstSlack = 4;
 
 export type Taken = Omit<PageAnswer, "messages">;

@@ -1,4 +1,13 @@
-/** Coordinates the outgoing snapshot, the incoming one, and the compaction of the log within a turn. */
+/**
+ * Coordinates the outgoing snapshot, the incoming one, and the compaction of the log within a turn.
+ *
+ * The state machine's tables already are the snapshot, so a node takes none in advance, and simply deletes old log
+ * entries (`LogCompaction`). If a peer needs deleted entries, or its state has turned out to be wrong, the leader opens
+ * a cut: it preserves its tables as they are now, and sends them in pages.
+ *
+ * There is only one cut at a time, and it takes space on both nodes. So `Snapshots`, which the driver calls in each
+ * turn, decides which peer goes first, and what gives way if a storage is nearly full.
+ */
 
 import type { StateMachine } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
@@ -43,7 +52,10 @@ export const defaultSnapshotLimits: SnapshotLimits = {
   ...defaultSenderLimits,
 };
 
-/** The log is compacted by whole batches, so small ones are joined only up to a small part of what it keeps. */
+/**
+ * Returns how many entries small batches may have together when they share a row of the log. The log is deleted in
+ * whole rows, so a row must be only a small part of what the log keeps.
+ */
 export function sharedEntriesOf({ keepEntries }: LogLimits): number {
   return Math.floor(keepEntries / 32);
 }
@@ -94,13 +106,13 @@ export class Snapshots {
   /** Why peers have refused their last page. */
   readonly refused = new Map<NodeId, string>();
   private readonly state: ReplacedState;
-  /** The peers of this release, which delete their state if a snapshot does not fit beside it. */
+  /** The peers that can delete their own state if a snapshot does not fit beside it. Releases up to 0.2.0 can't. */
   private readonly yielding = new Set<NodeId>();
   /** The peers whose states differ from the majority's or are deleted, each with the time of the last attempt to rebuild it. */
   private readonly divergent = new Map<NodeId, number>();
   /** When a voter last had to wait for the transfer to another peer. */
   private voterWaitedMs = Number.NEGATIVE_INFINITY;
-  /** The space that this node had when it was first full during the present cut. */
+  /** The free bytes of this node when it first became full during the present cut (`limitCut`). */
   private firstLeft = Number.POSITIVE_INFINITY;
   /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
   private idle: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
@@ -258,7 +270,10 @@ export class Snapshots {
     observer.compacted(count);
   }
 
-  /** A transfer keeps the sender through failed pages, or two peers could restart each other's for ever. Only a learner yields to a voter. */
+  /**
+   * Whether this peer may use the sender now. A transfer keeps the sender through some failed pages, because otherwise
+   * two peers could restart each other's transfers for ever. Only a learner has to give way, and only to a voter.
+   */
   private isNextFor(peer: NodeId, nowMs: number): boolean {
     const { configuration, timing } = this.raft;
     const last = this.sender.receiverSince(nowMs - 2 * timing.electionMaxMs);
@@ -267,7 +282,10 @@ export class Snapshots {
     return last.peer === peer || (isVoter(configuration, peer) && !isVoter(configuration, last.peer));
   }
 
-  /** Whether it is a learner, and commits seem to wait for a voter that waits for the sender. */
+  /**
+   * Whether the transfer to this peer should stop: it is a learner, commits are stuck, and a voter is waiting for its
+   * own snapshot.
+   */
   private blocksMajority(peer: NodeId, nowMs: number): boolean {
     const { configuration, log, timing } = this.raft;
     const isStuck = this.idle.isLong && log.commitIndex < log.lastIndex;

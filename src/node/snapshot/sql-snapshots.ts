@@ -1,4 +1,11 @@
-/** Stores the outgoing and the incoming snapshot in SQLite, with one row for the progress of each. */
+/**
+ * Stores the outgoing and the incoming snapshot in SQLite, with one row for the progress of each.
+ *
+ * This store sends only rows, so both nodes must have the same tables, as those of the key-value store do. The outgoing
+ * snapshot is a cut: for each table, a `TableCut` preserves the rows as they were when the transfer began. The incoming
+ * one is staged in copies of the tables (`TableStaging`). All of it is in the database, so a transfer continues after a
+ * restart of either node. Only a bare cut, which a full node opens while no commands are applied, is in memory alone.
+ */
 
 import type { Exact } from "../../sql/exact.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
@@ -148,7 +155,10 @@ export class SqlSnapshots implements SnapshotStore {
     return row === null ? null : { cutId: row.cut_id, complete: row.complete === 1, ...progressOf(row) };
   }
 
-  /** @param movesIndexes whether commands do the same without the indexes of tables that are empty now */
+  /**
+   * @param movesIndexes whether the copy of an empty table may take over its indexes. That is allowed only if commands
+   * give the same results without them
+   */
   beginStaging(cutId: string, snapshot: Snapshot, tables: readonly string[], movesIndexes = true): void {
     this.discardStaging();
     for (const table of tables) {

@@ -1,4 +1,10 @@
-/** Fills copies of the state machine's tables, and then replaces the originals at once. */
+/**
+ * Fills copies of the state machine's tables, and then replaces the originals at once.
+ *
+ * A snapshot arrives in many pages, and the node must keep its present state until it has them all. So the stores of
+ * snapshots write the rows into staging tables with the prefix `raft_staged_`. After the last page, one transaction
+ * drops the originals and renames the copies.
+ */
 
 import { insertExact, maxValues } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
@@ -112,7 +118,10 @@ export function hasForeignKeys(definition: string): boolean {
   return tokensOf(definition).some(({ key }) => key === "references");
 }
 
-/** A check can name its own table. SQLite changes the name back when the table is renamed. */
+/**
+ * Returns the definition with the copy's name wherever a `CHECK` names its own table, as in `t.price > 0`. SQLite
+ * changes the name back when the copy is renamed.
+ */
 function withQualifier(definition: string, table: string, name: string): string {
   const tokens = tokensOf(definition);
   const own = tokens.filter(

@@ -1,4 +1,11 @@
-/** Reads and writes what a configuration says about its members and its group. */
+/**
+ * Reads and writes what a configuration says about its members and its group.
+ *
+ * A Raft configuration has one text for each member, and one for the group as a whole, which the core replicates
+ * without reading them. This module defines them as JSON. A member's attributes are the id of its storage and its
+ * region. The group's are its settings, the values that the Worker has recorded for it (marks), and the state of its
+ * repair.
+ */
 
 import type { MemberStatus } from "../../protocol/calls.ts";
 import type { GroupMarks, GroupSettings } from "../../protocol/membership.ts";
@@ -43,7 +50,9 @@ export function groupAttributesWith(
   return JSON.stringify({ ...settings, marks, repair });
 }
 
-/** Returns the change that sets those attributes. */
+/**
+ * Returns the change that sets those attributes. It has the form of a removal of `wholeGroup`, which changes no member.
+ */
 export function settingsChange(...args: Parameters<typeof groupAttributesWith>): ConfigurationChange {
   return {
     changes: [{ type: "remove", id: wholeGroup, attributes: groupAttributesWith(...args) }],

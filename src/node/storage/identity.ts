@@ -1,4 +1,14 @@
-/** Identities of nodes and groups. */
+/**
+ * Identities of nodes and groups.
+ *
+ * Names are not enough to tell whether two nodes belong together. An object can lose its storage, and a group can be
+ * recovered by force, or deleted and created again. So each storage has a random id, and each group has an id of the
+ * form `hash.generation.epoch`. A recovery raises the generation, and a creation after a deletion raises the epoch too.
+ * The first group of a name has only the hash.
+ *
+ * Every call between nodes carries these ids, and `supersedes` decides which of two groups continues. A founding
+ * describes how a group begins in place of a deleted one.
+ */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf, type Founding, numbersPerMs } from "../../protocol/membership.ts";
@@ -79,7 +89,7 @@ export function firstGroupId(group: string, { voters, learners }: Pick<Configura
   return fnv1a(text, 0x811c_9dc5) + fnv1a(text, 0x01b3_5d2f);
 }
 
-/** The 32-bit FNV-1a hash as hexadecimal digits. It detects mistakes, not attacks. */
+/** The 32-bit FNV-1a hash as hexadecimal digits. It detects accidents, not attacks. */
 function fnv1a(text: string, basis: number): string {
   let hash = basis;
   for (const byte of new TextEncoder().encode(text)) hash = Math.imul(hash ^ byte, 0x0100_0193);

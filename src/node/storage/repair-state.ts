@@ -1,9 +1,13 @@
 /**
  * The progress of a group's repair, which is part of its configuration, so that any leader can continue it.
  *
+ * A repair replaces a lost member by a new node (`RepairPlan`). The group is whole when no member is missing and no
+ * replacement is under way. A seat is the id and region that the operator has planned for a member, and a stand-in is
+ * the new node that has it until the original one returns.
+ *
  * Each step is one entry that changes the members and this state together, so an attempt counts before its object is
- * created. The state names the members that the last step has left. Any difference is an operator's change, which holds
- * the repair.
+ * created. The state names the members that the last step has left. Any difference is an operator's change, which
+ * pauses the repair.
  */
 
 import type { Repair } from "../../env.ts";
@@ -21,7 +25,10 @@ export interface Replacement {
   readonly stage: "planned" | "added" | "swapped";
   /** When the stage began. */
   readonly sinceMs: number;
-  /** Present if the old node is well, and its seat returns home. A leader of 0.3.0 cancels such a replacement. */
+  /**
+   * Present if the old node is a healthy stand-in, and the replacement returns its seat to the original node. A leader
+   * of 0.3.0 cancels such a replacement.
+   */
   readonly isReturn?: true;
   /** See `Seat.hasLed`. */
   readonly hasLed?: boolean;
@@ -37,7 +44,7 @@ export interface Seat {
   readonly hasLed?: boolean;
 }
 
-/** Work on a node that is left after a replacement. */
+/** Work that remains after a replacement: to return a stand-in's seat, or to delete the data of a replaced node. */
 export interface Chore {
   readonly id: NodeId;
   readonly sinceMs: number;
@@ -61,7 +68,7 @@ export interface RepairState {
   readonly heldUntilMs: number;
   /** How many replacements have ever begun. It gives each new node an unused name. */
   readonly serial: number;
-  /** How many replacements have begun since the group was last calm. */
+  /** How many replacements have begun since the group was last whole for a day, or an operator changed its members. */
   readonly attempts: number;
   /** The region of each attempt that has failed since the group was last whole. */
   readonly failed: readonly string[];
@@ -71,7 +78,7 @@ export interface RepairState {
   readonly standIns: readonly StandIn[];
   /** The nodes that a repair has removed, and that still have data. */
   readonly replaced: readonly Chore[];
-  /** The members from a repair for which `standIns` is complete. */
+  /** The members from a repair whose seats are known, or were searched for. A leader of 0.3.0 did not store seats. */
   readonly traced: readonly NodeId[];
 }
 

@@ -1,4 +1,10 @@
-/** The stored record of the comparisons of a node's state with those of its peers. */
+/**
+ * The stored record of the comparisons of a node's state with those of its peers.
+ *
+ * Nodes detect a wrong state by comparing digests, one part of the state in each check (`Replica`). A part is named by
+ * the text at which it begins, and the first one by the empty text. A pass is a series of checks over all parts. This
+ * record lets a pass continue after a restart, and keeps a node with a wrong state out of service.
+ */
 
 import type { Skip } from "../divergence/note.ts";
 
@@ -15,7 +21,10 @@ export interface ReplicaRecord {
   readonly isExactCopy?: boolean;
   /** See `RaftLog.committedRules`. */
   readonly rules?: number;
-  /** Those whose entries are still in the log. */
+  /**
+   * The entries that an operator has told this node to skip: all that are still in the log, and the latest earlier
+   * ones.
+   */
   readonly skips: readonly Skip[];
 }
 

@@ -1,4 +1,11 @@
-/** Stores a node in SQLite: one row for its state, and rows of the log with batches of entries. */
+/**
+ * Stores a node in SQLite: one row for its state, and rows of the log with batches of entries.
+ *
+ * This is the `NodeStorage` that the driver uses in a Durable Object. Its layout follows the price of the platform,
+ * which bills each written row. So `raft_log` stores a whole batch of entries in one row. And `raft_state` has the
+ * term, the vote, the applied index and all smaller records of the node in a single row, so that they can be saved
+ * together. The incarnation in that row counts the starts of the node.
+ */
 
 import { laterFormat } from "../../bytes/later-format.ts";
 import { ByteReader, ByteWriter } from "../../bytes/records.ts";
@@ -18,7 +25,10 @@ import type { Batch, Identity, NodeStorage, StoredNode } from "./storage.ts";
 const schemaVersion = 4;
 /** A row may hold at most 2 MB on Cloudflare, so a larger batch becomes several rows. */
 const maxRowBytes = 1024 * 1024;
-/** Small batches share a row while it fits into the page that each of them would write anyway. */
+/**
+ * A small batch is appended to the last row up to this size. The row then still fits into the one page of the database
+ * that a new row would write anyway.
+ */
 const sharedRowBytes = 4000;
 
 type StateRow = {
@@ -37,7 +47,10 @@ type StateRow = {
   first_index: number;
   previous_term: number;
   previous_time_ms: number;
-  /** Each of these is added when it is first written. 0.2.0 ignores them all, and 0.3.0 `known_time`. */
+  /**
+   * Each of the following columns is added when it is first written. 0.2.0 ignores them all, and 0.3.0 ignores
+   * `known_time`.
+   */
   replica?: string | null;
   leader_choice?: string | null;
   monitoring?: string | null;
@@ -165,7 +178,10 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     this.isStartCounted = true;
   }
 
-  /** SQLite skips a write of the same value. The platform commits both statements together, and they need no space. */
+  /**
+   * Causes a commit without changing anything, to measure the storage. It takes two statements, because SQLite skips a
+   * write of the same value. The platform commits both together, and they need no space.
+   */
   writeWithoutEffect(): void {
     this.write("UPDATE raft_state SET incarnation = incarnation + 1");
     this.write("UPDATE raft_state SET incarnation = incarnation - 1");

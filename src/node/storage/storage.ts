@@ -1,4 +1,10 @@
-/** The storage that the driver needs. */
+/**
+ * The storage that the driver needs.
+ *
+ * The driver runs the Raft core, and does not import the platform. It stores the log and the node's own state through
+ * this interface. `SqlNodeStorage` implements it over SQLite. A turn is one event of a node with all the work that
+ * follows from it.
+ */
 
 import type { KnownTime, QuiescentState } from "../../raft/cluster-time.ts";
 import type { Configuration } from "../../raft/configuration.ts";

@@ -1,4 +1,11 @@
-/** Opens WebSockets of commands to a node's object, and continues them after the node has left memory. */
+/**
+ * Opens WebSockets of commands to a node's object, and continues them after the node has left memory.
+ *
+ * A client with many writes can send them over one WebSocket to the leader, instead of making a request for each.
+ * `CommandStream` serves one such socket. This class owns all such sockets of one object, and `ReplicatedObject` passes
+ * it their events. The sockets hibernate, so they stay open while the object is out of memory. The next instance
+ * rebuilds each stream from the state in its socket's attachment.
+ */
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
@@ -19,7 +26,7 @@ const decoder = new TextDecoder();
 
 export interface CommandSocketsHost {
   readonly ctx: DurableObjectState;
-  /** Has the limits of what clients may leave unread. */
+  /** Provides the connections, with the limits of what clients may leave unread. */
   readonly subscribers: Subscribers;
   /** The node of this object, if there is one. */
   running(): Node | null;
@@ -51,7 +58,7 @@ export class CommandSockets {
     const { heldBytes = 0 } = reader;
     const isFull = heldBytes > 0 && !this.host.subscribers.memory.fitsBytes(heldBytes);
     if (isFull || this.streams.size >= maxStreams) return refuse(tooManyStreams, node.answeredBy());
-    // The client has lost that connection, or given it up.
+    // A client opens a second stream with the same name only if it has lost the first connection, or has given it up.
     const own = reader.name ?? name;
     if (own !== "") for (const stream of this.streams.values()) if (stream.name === own) stream.finish("replaced");
     const { 0: client, 1: server } = new WebSocketPair();
@@ -82,7 +89,10 @@ export class CommandSockets {
     return this.streams.get(socket)?.receive(message);
   }
 
-  /** Called when no node could start for a message. The client would take the next answer for that to this message. */
+  /**
+   * Called when no node could start for a message. The socket is closed, because the client would take the next answer
+   * for the answer to this message.
+   */
   messageLost(socket: WebSocket): void {
     if (!this.host.ctx.getTags(socket).includes(commandTag)) return;
     // Further messages can be under way, so no later node may resume it.

@@ -1,4 +1,14 @@
-/** A client's WebSocket of commands at the leader, which answers them in their order. */
+/**
+ * A client's WebSocket of commands at the leader, which answers them in their order.
+ *
+ * The client sends messages, each with one or more commands, without waiting for their answers. A `MessageReader`
+ * parses them, and this class proposes them in order and writes one answer for each. A message is open from its arrival
+ * until it is answered.
+ *
+ * A WebSocket has no flow control here: a message that has arrived can't wait for memory. So the stream counts its open
+ * messages in shares of the isolate's memory budget. If they do not fit, if the client stops reading, or if another
+ * node leads, it closes with a code that tells the client how to continue. `CommandSockets` creates the streams.
+ */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import {
@@ -23,7 +33,9 @@ import { maxFullMs } from "./unread-bytes.ts";
 export interface KeptStream {
   readonly name: string;
   readonly term: number;
-  /** How many commands were answered. Null while others are not. */
+  /**
+   * How many commands were answered. Null while any command is unanswered, because the stream then can't be resumed.
+   */
   readonly answered: number | null;
 }
 
@@ -37,24 +49,32 @@ export interface CommandStreamHost {
 
 type End = Omit<StreamEnd, "answered">;
 
-/** A client may have this much unread data, as a watch (`watch-limits.ts`). */
+/** A client may have this much unread data, the same as a watch (`watch-limits.ts`). Further answers then wait. */
 const maxUnreadBytes = 1024 * 1024;
-/** For so long it may leave a large answer waiting while other answers need that memory. */
+/** How long such a client may keep a large answer waiting, if other answers need that memory. */
 const maxBlockingMs = 2000;
 /** An open message is in memory as text, parsed, and as commands. */
 const messageCopies = 3;
-/** The event of a message and its promises, however short it is. */
+/** The memory that any message takes for its event and its promises, however short it is. */
 const messageBytes = 2 * 1024;
-/** Open messages up to this size have a part of their own, so that larger ones can't crowd out a client with a few commands. */
+/**
+ * A stream whose open messages take at most this much counts in a pool of its own, `fewCommands`. So streams with large
+ * messages can't crowd out a client with a few commands.
+ */
 const fewBytes = 4 * smallBytes;
 /** A stream whose open commands have more `builtBytes` takes no further message, even if it has the memory to itself. */
 const maxBuiltBytes = 16 * 1024 * 1024;
-/** So much of a result counts with its line. */
+/**
+ * This much of each result is taken to be covered by the memory of its command. Only the rest is counted in addition.
+ */
 const shortResultBytes = 1024;
-/** The most results of writes that wait for earlier answers. It is more than a node applies together. */
+/**
+ * The most bytes of results that may wait for earlier answers to be sent. It is more than the results of all commands
+ * that a node applies together.
+ */
 const maxResultBytes = 32 * 1024 * 1024;
 
-/** What messages without an answer hold. */
+/** The size of the open messages. */
 interface Open {
   commands: number;
   /** Their characters. */
@@ -81,7 +101,7 @@ export class CommandStream implements StreamNode {
   private term: number;
   private answered: number;
   private readonly open: Open = { commands: 0, length: 0, built: 0, results: 0 };
-  /** The part of the message that has started last. */
+  /** The part of `open` that belongs to the message whose commands were proposed last. */
   private starting: Open = { ...this.open };
   /** What was read for the message that is being answered. */
   private readBytes = 0;
@@ -95,9 +115,12 @@ export class CommandStream implements StreamNode {
   private isClosed = false;
   /** The memory of the open messages. */
   private readonly share = isolate.memory().share("commands").withinObject();
-  /** See `maxCommandBytes`. */
+  /** The memory of the open messages beyond `maxCommandBytes`, which is taken from the pool for request bodies. */
   private readonly excess = isolate.memory().share("bodies").withinObject();
-  /** See `fewBytes`. It needs no timer, because it lapses after its commands have timed out. */
+  /**
+   * Takes the place of `share` up to `fewBytes`. It needs no timer to renew it, because it lapses only after its
+   * commands have timed out.
+   */
   private readonly few = isolate.memory().share("fewCommands");
   /** Ends the wait for the client. */
   private stopWaiting: (() => void) | null = null;
@@ -136,8 +159,11 @@ export class CommandStream implements StreamNode {
     this.closeWith(1000, "");
   }
 
-  /** Stores how the stream continues after its node has left memory. It does not if commands are unanswered, or if it
-   * has refused one that the log has not decided: only this instance knows that a repetition of it must not come later. */
+  /**
+   * Stores how the stream continues after its node has left memory. It can't continue if commands are unanswered. Nor
+   * can it after the node has refused a command without a log entry: only this instance knows that a repetition of that
+   * command must not take effect after later ones.
+   */
   keep(): void {
     const { opening: name, term, open } = this;
     const continues = open.commands === 0 && !this.isStopped && this.host.reader.endsAtMs !== 0;
@@ -320,8 +346,9 @@ export class CommandStream implements StreamNode {
   }
 
   /**
-   * The writes have taken effect, so their results can only wait or be dropped. They do not count among the answers, because the
-   * reads of their own message would wait for them.
+   * Counts the memory of results that wait to be sent. The writes have taken effect, so their results can only wait or
+   * be dropped. They do not count in the pool `answers`, because the reads of their own message would then wait for
+   * them.
    */
   private holdResults(own: Open, outcomes: readonly CallOutcome[]): void {
     let bytes = 0;

@@ -1,4 +1,10 @@
-/** Opens streamed responses whose chunks leave only when the writes before them are durable. */
+/**
+ * Opens streamed responses whose chunks leave only when the writes before them are durable.
+ *
+ * The output gate of a Durable Object delays each outgoing message until the writes before it are stored. The driver
+ * relies on that, and responds without waiting for the disk. For the chunks of a response that is already under way,
+ * this class does the same with `storage.sync()`. Subscriptions and bundles of calls use it.
+ */
 
 export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array>, "abort" | "close" | "closed"> {
   /** Resolves when the reader has taken the chunk. */
@@ -6,8 +12,9 @@ export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array
 }
 
 /**
- * The output gate holds the start of a response. The platform does not promise that for its later chunks, and some of its streams
- * pass the gate. A leader counts its own entry before the commit, so such a chunk could acknowledge a write that is then lost.
+ * The output gate delays the start of a response. The platform does not promise that for its later chunks, and some of
+ * its streams pass the gate. A leader counts its own copy of an entry towards the majority before it is stored, so such
+ * a chunk could acknowledge a write that is then lost.
  */
 export class GatedStreams {
   private readonly storage: Pick<DurableObjectStorage, "sync">;

@@ -1,4 +1,14 @@
-/** A subscriber's connection over a WebSocket, which stays open while its node is hibernating. */
+/**
+ * A subscriber's connection over a WebSocket, which stays open while its node is hibernating.
+ *
+ * `WebSocket.send` never waits, and the platform does not say how much is still buffered. A client that stops reading
+ * would therefore fill the isolate's memory. So this class estimates the unread bytes from the client's `ping`
+ * messages, and the state machine stops sending while they are too many. A client that has never sent a ping gets a
+ * credit: bytes that it may receive without that proof, while the isolate has memory.
+ *
+ * The counters are stored in the socket's attachment, with the request that resumes the stream after hibernation.
+ * `Subscribers` creates the connections.
+ */
 
 import { streamEnds } from "../../protocol/stream.ts";
 import type { Pacer } from "./pacer.ts";
@@ -70,10 +80,13 @@ export interface SocketHost {
   onKept?(): void;
 }
 
-/** A ping that comes this long after the last write counts for all of it. */
+/** A ping that comes this long after the last write is taken as proof that the client has read everything. */
 const settledMs = 500;
 
-/** A browser runs the timers of a hidden page once a minute, and must be able to miss some of its pings. */
+/**
+ * A socket is closed when its client has stopped sending pings for this long. A browser runs the timers of a hidden
+ * page only once a minute, and must be able to miss some of its pings.
+ */
 const maxSilentMs = 5 * 60_000;
 
 const encoder = new TextEncoder();
@@ -153,8 +166,9 @@ export class SocketConnection implements Connection {
   }
 
   /**
-   * A subscriber's socket wakes its group each minute, and an outage can lose its end. So it is closed when its pings have ended.
-   * The silence of a client that has never sent a ping, or that has a protocol of its own, says nothing.
+   * Closes the socket if its pings have ended. An outage can lose the event that reports a closed socket, and the
+   * socket would then wake its group each minute for ever. The silence of a client that has never sent a ping, or that
+   * has a protocol of its own, says nothing.
    */
   tick(): void {
     if (this.closed || this.isAdopted) return;

@@ -1,4 +1,10 @@
-/** Notices when WebSockets have drained. */
+/**
+ * Notices when WebSockets have drained.
+ *
+ * A node stops sending to a client that has too much unread data, and has to continue when the client has caught up. No
+ * event reports that. The only evidence is the time of the client's last `ping`, by which `SocketConnection` lowers its
+ * `pendingBytes`. So this class polls the waiting sockets, less often the longer they wait.
+ */
 
 import type { Pacer, PacerClock } from "./pacer.ts";
 import type { Connection } from "../turn/subscriptions.ts";
@@ -8,7 +14,10 @@ type Socket = Pick<Connection, "pendingBytes">;
 /** A socket has drained when at most this much is pending. */
 const drainedBytes = 512 * 1024;
 
-/** A client that reads sends a ping for each pong, which takes a round trip. */
+/**
+ * The first pause between two polls. A client that reads sends its next ping as soon as it has the pong, so there can
+ * be news after each round trip.
+ */
 const firstPollMs = 5;
 const maxPollMs = 1000;
 

@@ -1,4 +1,11 @@
-/** A subscriber's connection over a streamed response, which sends all waiting messages in one chunk. */
+/**
+ * A subscriber's connection over a streamed response, which sends all waiting messages in one chunk.
+ *
+ * A subscription such as a watch can be an HTTP response from the node to the Worker that stays open. Each message is a
+ * part with its length before it, and an empty part is a keep-alive. Only one chunk is written at a time, and that
+ * write resolves when the reader has taken it. So this class knows exactly how much is unread, and the state machine
+ * stops sending while that is too much. `Subscribers` creates the connections.
+ */
 
 import { encodeLengthPrefixed, encodeNote, endOfParts } from "../../bytes/parts.ts";
 import { concatenate } from "../../bytes/records.ts";
@@ -30,7 +37,10 @@ export class StreamConnection implements Connection {
   private unreadBytes = 0;
   private readonly host: StreamHost;
   private isGone = false;
-  /** Whether the last message was large. Such streams leave the last of the memory to others, such as waiters of locks. */
+  /**
+   * Whether the last message was large. When memory is short, such a stream has to wait earlier than those with short
+   * messages, such as the waiters of locks.
+   */
   private wasLarge = false;
   private readonly writer: ChunkWriter;
   /** What waits for the reader to take the last chunk. */

@@ -1,10 +1,22 @@
-/** Counts the requests of the WebSockets of one object, as a share of the isolate's memory. */
+/**
+ * Counts the requests of the WebSockets of one object, as a share of the isolate's memory.
+ *
+ * Each open WebSocket keeps its subscription's request in memory, and the nodes of one isolate can have many thousands.
+ * So `Subscribers` and `CommandSockets` ask here before they accept another. The share is this object's part of the
+ * pool `sockets` in the isolate's `MemoryBudget`. It lapses unless an event of the object renews it.
+ */
 
 import { isolate, type MemoryBudget, type Share } from "../../support/memory.ts";
 
-/** A state machine holds a request decoded, and its keys or topics in an index. */
+/**
+ * A request takes about this multiple of its length: the state machine keeps it decoded, and has its keys or topics in
+ * an index.
+ */
 const requestCopies = 6;
-/** An object without events leaves memory after 10 s, and nothing reports that. A timer would keep it there. */
+/**
+ * The share lapses after this time without an event. An object without events leaves memory after 10 s, and nothing
+ * reports that. A timer that renews the share would keep the object there.
+ */
 const leaseMs = 15_000;
 
 export class SubscriberMemory {

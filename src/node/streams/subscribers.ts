@@ -1,4 +1,11 @@
-/** Opens streams and WebSockets to a node's object, and resumes WebSockets when the node restarts. */
+/**
+ * Opens streams and WebSockets to a node's object, and resumes WebSockets when the node restarts.
+ *
+ * A subscriber is a client that receives messages from the state machine, such as the events of a watch. It uses either
+ * a streamed HTTP response, which keeps the object in memory, or a WebSocket, which stays open while the object
+ * hibernates. This class is the platform's side of both. It accepts the connections, passes them to the driver's
+ * `Subscriptions`, and limits their memory. `ReplicatedObject` owns it, and passes it the events of the sockets.
+ */
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
@@ -26,7 +33,10 @@ import { StreamConnection } from "./stream-connection.ts";
 import { SubscriberMemory } from "./subscriber-memory.ts";
 import { UnreadBytes } from "./unread-bytes.ts";
 
-/** Distinguishes these sockets from those of subscribers. */
+/**
+ * The tag of the WebSockets over which clients send commands (`CommandSockets`). It distinguishes them from those of
+ * subscribers.
+ */
 export const commandTag = "commands";
 
 /** The most bytes of a request for a stream. */
@@ -37,9 +47,12 @@ const [ping, pong] = ["ping", "pong"];
 
 /** How often a node with open streams checks the time. */
 const tickMs = 1000;
-/** So many streams get a part at each tick, by which their readers soon notice a node that hangs. More would keep it busy. */
+/**
+ * Up to this many streams are lively: they get a part every second, if need be an empty one. So their readers soon
+ * notice a node that hangs. More of them would keep the node busy.
+ */
 const maxLivelyStreams = 200;
-/** How often it looks for pings while much is unread in its isolate. */
+/** How often the node looks up the times of its clients' pings, while its isolate has much unread data. */
 const pingsMs = 250;
 
 interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {

@@ -1,4 +1,13 @@
-/** Counts what the clients of one object have not read, as a share of the isolate's memory. */
+/**
+ * Counts what the clients of one object have not read, as a share of the isolate's memory.
+ *
+ * Messages that a client has not read stay in the isolate's memory, so a few clients that stop reading could fill it.
+ * All connections of an object therefore report their unread bytes here, and ask whether they may send more. The load
+ * is the used part of the pool `unread` in the `MemoryBudget`, and 1 means full.
+ *
+ * A WebSocket client proves that it reads by sending `ping`. Many never do, so they get credit: bytes that are sent
+ * without that proof.
+ */
 
 import { isolate, type MemoryBudget, type Share, smallBytes } from "../../support/memory.ts";
 
@@ -8,13 +17,17 @@ export const congestedBytes = 2 * 1024 * 1024;
 /** A connection that has been behind for this long is closed, and one that has received nothing for this long no longer counts. */
 export const maxFullMs = 60_000;
 
+/** How long the unread bytes of a closed connection still count (`abandon`). */
 const abandonedMs = 10_000;
 
-/** Loads of the use `unread`. Clients that never send `ping` get credit below the first. */
+/** Below this load, clients that never send `ping` get credit. */
 const creditLoad = 0.8;
-/** A client with at most so much unread data gets messages beyond the full load, so that those that do not read cannot stop it. */
+/**
+ * A client with at most this much unread data still gets messages when the pool is full. So clients that do not read
+ * can't stop those that do.
+ */
 export const littleBytes = 64 * 1024;
-/** Up to this load if it reports what it has read, and otherwise up to the second. */
+/** Such a client gets them up to `readerLoad` if it reports what it has read, and otherwise up to `newcomerLoad`. */
 const readerLoad = 1.5;
 const newcomerLoad = 1.25;
 /** From this load on, an object looks for pings even if it has nothing to send. */

@@ -1,9 +1,18 @@
 /**
  * Shares the calls that an object may make at once between its peers and its other work.
  *
- * A lost call is replaced at most once in 10 s for each peer, so a second loss in that time can cost an election. So can a
- * lost large call, or a dozen members that begin to hang at once. A node without a majority can need 10 s to notice that a
- * voter has stopped hanging.
+ * The platform lets an object wait for six responses at a time, and queues further calls. Suppose that two of a
+ * leader's peers hang. After a few heartbeats, the calls to them would occupy all six slots, the healthy peers would
+ * hear nothing, and the leader would be deposed. So a node's calls ask this budget for a slot first.
+ *
+ * A call of the protocol carries Raft's messages to a peer. A callee is silent if it did not respond to its last call.
+ * An inquiry is one of the calls with which a class's code searches for the leader of any group. It gives way, which
+ * ends it early, if it is late and another call needs its slot. An effect is a call that a replicated class makes after
+ * a commit.
+ *
+ * Some faults remain. A lost call is replaced at most once in 10 s for each peer, so a second loss in that time can
+ * cost an election. So can a lost large call, or a dozen members that begin to hang at once. A node without a majority
+ * can need 10 s to notice that a voter has stopped hanging.
  */
 
 import { internalHeader } from "../../protocol/calls.ts";
@@ -13,14 +22,26 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 const maxCalls = 6;
 /** The most calls to silent peers, as long as half of the peers respond. */
 const maxSilentCalls = 2;
-/** An effect and a command of the object itself, even in a group whose peers could use all calls. */
+/**
+ * The slots that calls outside of the protocol may always use, even in a group whose peers could use all six. That is
+ * one for an effect, and one for a command that the object sends to itself.
+ */
 const minOtherCalls = 2;
 const maxRemembered = 256;
-/** A call that was only slow must get its whole time when it is repeated. This is the longest timeout of a call. */
+/**
+ * The shortest time between two aborts of overdue calls to one peer. The aborted call may only have been slow, so its
+ * repetition must get its whole time. This is the longest timeout of a call.
+ */
 const replaceEveryMs = 10_000;
-/** The time of an inquiry before it gives way: a round trip around the world, and more while responses are slower. */
+/**
+ * How long an inquiry may run before it has to give way. It is a round trip around the world, and grows while responses
+ * are slower.
+ */
 const inquiryMs = { min: 400, max: 2500 } as const;
-/** A call of `min` bytes or more is overdue later: by `stallMs` for each `perStall`, which is about a second for a megabyte between regions. */
+/**
+ * A call is usually overdue after `stallMs`. One of `min` bytes or more gets another `stallMs` for each `perStall`
+ * bytes, up to `max`. That is about a second for a megabyte between regions.
+ */
 export const largeCallBytes = { min: 64 * 1024, perStall: 1_250_000, max: 5_000_000 } as const;
 
 /** `silent`: the caller has given up. Any response or error is `answered`. */
@@ -69,7 +90,10 @@ export class CallBudget {
   private waiting: BudgetedCall[] = [];
   /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
-  /** The ids of these callees. The nodes of all groups that have one id are usually in one region. */
+  /**
+   * The node ids of these callees, such as `n2`. The nodes of all groups that have one id are usually in one region, so
+   * an inquiry to any of them will probably hang too.
+   */
   private readonly silentIds = new BoundedMap<string, true>(maxRemembered);
   /** When each callee has last answered an inquiry. */
   private readonly heardMs = new BoundedMap<string, number>(maxRemembered);
@@ -268,7 +292,10 @@ export class CallBudget {
     this.patienceMs = Math.min(inquiryMs.max, wantedMs);
   }
 
-  /** The older ones continue, in case their nodes are only slow. */
+  /**
+   * Ends the newest inquiry if it is late and another call is waiting. The older ones continue, in case their nodes are
+   * only slow.
+   */
   private endLateInquiry(): void {
     const waiting = this.waiting.filter(({ abort, callee }) => abort === undefined && !this.mayHang(callee));
     if (waiting.length === 0) return;

@@ -1,4 +1,11 @@
-/** Calls between nodes as HTTP: sends and receives frames through object stubs. */
+/**
+ * Calls between nodes as HTTP: sends and receives frames through object stubs.
+ *
+ * `Transport` decides which Raft messages travel together. This class makes the call: it wraps them in a frame with the
+ * identities of both nodes, waits for a slot in the object's `CallBudget`, and validates the frame in the response. The
+ * headers carry further facts in both directions, so that these need no calls of their own: the size of the storage,
+ * the version of the state machine (its rules), the clock, and the comparison of states.
+ */
 
 import { MalformedError } from "../../bytes/records.ts";
 import type { Env } from "../../env.ts";
@@ -34,15 +41,17 @@ import type { CallAnswer, CallFailure } from "./transport.ts";
 /** The outcome of a call with a page of a snapshot. */
 export type PartOutcome = { readonly result: "ok"; readonly answer: PageAnswer } | CallFailure;
 
-/** What travels with calls and their responses: notes (`Replica`), and readings of the clocks. */
+/**
+ * The node's side of the headers that travel with each call and response. Notes compare the nodes' states (`Replica`).
+ */
 export interface PeerNotes {
-  /** See `internalHeader.clock`. */
+  /** The latest time that this node knows, for `internalHeader.clock`. */
   clock(): string;
   observeClock(header: string | null): void;
-  /** See `internalHeader.missed`. */
+  /** Called when a follower reports that a caller can't reach this leader (`internalHeader.missed`). */
   missed(peer: NodeId): void;
   takeReport(peer: NodeId): boolean;
-  /** See `internalHeader.transferCause`. */
+  /** Why this leader hands over, for `internalHeader.transferCause`. */
   transferCause(): string | undefined;
   readonly choice: Pick<LeaderChoice, "header" | "heard">;
   noteFor(peer: NodeId): string;
@@ -66,7 +75,10 @@ export class PeerCalls {
   readonly sizes = new PeerSizes();
   /** Null until the node runs. */
   notes: PeerNotes | null = null;
-  /** Stores the incarnation, which numbers the reads in a frame. The output gate then holds the frame. */
+  /**
+   * Called before a frame is built. It stores the count of this node's starts, from which the ids of its reads are
+   * derived. The output gate then delays the frame until that write is durable.
+   */
   beforeFrame: (() => void) | null = null;
   private readonly rules = new Map<NodeId, number>();
   private readonly shortBodyReaders = new ShortBodyReaders();
@@ -99,7 +111,10 @@ export class PeerCalls {
 
   /**
    * The newest rules that a peer's state machine knows, as its last response said. Null if it has never responded.
-   * After a failed call it is 0, or null again if the peer knew guarded rules, so that a new group does not wait for it.
+   *
+   * After a failed call it is 0, because the peer may have restarted with a release that applies rules which it does
+   * not know. If the peer had reported `firstGuardedRules` or later ones, it is null again instead, so that a new group
+   * does not wait for it.
    */
   rulesOf(peer: NodeId): number | null {
     return this.rules.get(peer) ?? null;
@@ -194,7 +209,8 @@ export class PeerCalls {
       ...extras.headers,
       ...(choice !== null && { [internalHeader.choice]: choice }),
       ...(store !== null && { [internalHeader.store]: store }),
-      // A quiescent leader makes no call whose response could carry it.
+      // The report that a caller has missed the leader usually travels in a response. But a quiescent leader makes no
+      // calls.
       ...(path === internalPath.raft && this.notes?.takeReport(to) === true && { [internalHeader.missed]: "1" }),
       ...(this.notes !== null && {
         [internalHeader.note]: this.notes.noteFor(to),

@@ -1,9 +1,15 @@
-/** Records how a node's calls to each peer have ended. */
+/**
+ * Records how a node's calls to each peer have ended.
+ *
+ * `Peers` records the outcome and the duration of each call in the peer's `Link`. The detectors in `leadership/` read
+ * them: to find a leader whose calls go badly, to choose a successor that responds well, and to order the peers by
+ * distance. A period is the 10 s over which `LeaderPlacement` compares the voters.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 
-/** More than a round trip around the world with a commit. */
+/** A call that takes longer is slow. This is more than a round trip around the world with a commit. */
 export const slowCallMs = 500;
 /** A peer is troubled if so many of the latest calls to it were bad. */
 const minBadCalls = 2;

@@ -1,4 +1,12 @@
-/** Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end. */
+/**
+ * Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end.
+ *
+ * Each `Node` has one `Peers`. It connects the `Transport`, which groups Raft's messages into calls, with `PeerCalls`,
+ * which makes them. It also has the few other calls between nodes, such as a probe, which is a frame without messages.
+ *
+ * Each response says something about the peer: whether it is healthy, how full its storage is, and which version of the
+ * state machine (its rules) it runs. This class passes that to the parts that depend on it.
+ */
 
 import { internalPath } from "../../protocol/calls.ts";
 import { isVoter, members } from "../../raft/configuration.ts";
@@ -116,7 +124,8 @@ export class Peers {
     const { environment, driver } = this.host;
     const startMs = this.host.nowMs();
     const report = await environment.calls.ask(voter, internalPath.callBack, driver.raft.id);
-    // The timers of a clock that lags fire at once.
+    // "late" means that the voter's timer came first. If its clock lags, its timers fire at once, so this node's own
+    // measurement decides.
     if (report === '"late"') return this.host.nowMs() - startMs < slowCallMs ? null : false;
     return report === "true" || (report === "false" ? false : null);
   }
@@ -218,7 +227,8 @@ export class Peers {
     this.agreeOnRules();
     const { capacity, driver } = this.host;
     capacity.reclaim();
-    // An instance that continues this term would take a write before it knows the sizes of its peers.
+    // After a restart in the same term, this leader would accept a write before it knows the sizes of its peers. If one
+    // of them is fuller, a restart therefore has to end the term.
     const { options, leadership } = driver.raft;
     if (options.keepLeader === true && leadership !== null && capacity.hasFullerPeer()) {
       driver.dependOnMemory(this.host.nowMs());

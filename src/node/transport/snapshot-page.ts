@@ -1,4 +1,11 @@
-/** The wire format of a snapshot: one page at a time, and the receiver's answer. */
+/**
+ * The wire format of a snapshot: one page at a time, and the receiver's answer.
+ *
+ * A snapshot is too large for one call, so the leader sends it in numbered pages, each inside an ordinary frame. The
+ * `cutId` names the preserved state to which a page belongs. The receiver stages the pages beside its tables, and each
+ * answer says how many it has. A running checksum covers all pages so far. `PeerCalls` and `ReplicatedObject` use these
+ * functions.
+ */
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { InstallSnapshot, Message } from "../../raft/message.ts";

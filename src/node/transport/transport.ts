@@ -1,4 +1,13 @@
-/** Decides in which call, or in which response, each message to a peer travels. */
+/**
+ * Decides in which call, or in which response, each message to a peer travels.
+ *
+ * The Raft core emits one-way messages, but Durable Objects talk by HTTP calls. Each call is billed, and one with
+ * entries costs the follower a transaction. So `Transport` keeps a line of waiting messages for each peer, and sends
+ * them together. `Outbox` returns the replies to a peer's call in its response.
+ *
+ * Messages that no commit depends on wait a few milliseconds for later ones. That includes the entries for a spare
+ * peer, which is one that the fastest majority does not need.
+ */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
@@ -44,7 +53,10 @@ export interface TransportHost {
 
 /** A few calls to each peer keep a connection with a high latency busy. */
 const maxCallsPerPeer = 4;
-/** More messages than any window allows. A peer that accepts none has lost its messages anyway. */
+/**
+ * Beyond this many waiting messages, all are dropped. It is more than the core lets a leader have in flight, and a peer
+ * that accepts none has lost its messages anyway.
+ */
 const maxWaitingMessages = 256;
 
 /** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
@@ -56,7 +68,7 @@ interface Line {
   waiting: Message[];
   /** Whether the waiting messages must leave as soon as possible. */
   urgent: boolean;
-  /** How many calls of `sendPostponed` they have seen, and at which one they leave. */
+  /** How many intervals of `postponeMs` the messages have waited, and after how many they leave. */
   intervals: number;
   dueAt: number;
   calls: number;
@@ -166,7 +178,10 @@ function isEmptyAppend(message: Message): boolean {
   return message.type === "appendEntries" && message.entries.length === 0;
 }
 
-/** How long no peer is spare after entries have waited, twice in a row, that the others did not commit meanwhile. */
+/**
+ * If delayed entries are still uncommitted when they leave, the spare peer may have been needed after all. When that
+ * happens twice in a row, no peer counts as spare for this long.
+ */
 const pauseMs = 1000;
 
 /** Chooses the peers whose entries can wait a little, because a majority stores them without these peers. */

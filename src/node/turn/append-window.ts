@@ -1,4 +1,10 @@
-/** Keeps the entries that a leader has in flight within its part of the isolate's memory. */
+/**
+ * Keeps the entries that a leader has in flight within its part of the isolate's memory.
+ *
+ * Raft's options allow a leader megabytes of unacknowledged entries for each peer. But one isolate can run the leaders
+ * of many groups, and together they could exceed its memory. So the driver counts those entries in the pool `appends`
+ * of the `MemoryBudget`, and gives the core options whose limits shrink while that pool is short.
+ */
 
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";

@@ -1,9 +1,12 @@
 /**
  * Applies committed entries to the state machine, at once or with the next writes, and returns the results to callers.
  *
- * Applying a command changes three pages of the database, and storing it in the log only one. So with few clients a node
- * holds committed commands and applies them together, which halves the billed rows. It asserts later that each result
- * equals its prediction.
+ * Applying a command changes three pages of the database, and storing it in the log only one. So with few clients a
+ * node leaves committed commands unapplied for a moment and applies them together, which halves the billed rows.
+ *
+ * Their callers need not wait for that if the state machine can predict the result (`StateMachine.predictResult`). The
+ * leader responds with the prediction, and asserts later that applying gives the same bytes. The driver calls this
+ * class in each turn, which is one event of the node with all its work.
  */
 
 import { laterFormat } from "../../bytes/later-format.ts";
@@ -59,22 +62,28 @@ interface UnappliedCommand {
 }
 
 const maxUnapplied = { commands: 64, bytes: 256 * 1024 } as const;
-/** How long the commands of a quiet group are held. */
+/** How long the commands of a quiet group stay unapplied. */
 const shortHoldMs = 50;
 /** By how much a timer may seem early, because the clock shows whole milliseconds. */
 const clockErrorMs = 1;
 
-/** A command of few rows takes as long as reading this many. */
+/**
+ * Work is measured in rows (`StateMachine.workOf`). Even a command with few rows takes as long as reading this many.
+ */
 const minWork = 4;
 /**
- * A turn applies so many of the commands that were in the log at the start. The platform may have ended the last instance
- * in their turn, for its time or memory. That leaves no trace, and the same turn would end every further instance.
+ * A turn applies at most this many of the commands that were already in the log when the instance started. The platform
+ * may have ended the last instance while it applied them all at once, for its time or memory. That leaves no trace, and
+ * the same turn would end every further instance.
  */
 const maxFoundCommands = 16;
 /** So many bytes of a command take as long as a row. */
 const bytesPerRow = 1024;
 
-/** The members of a state machine that may see a state without the held commands, because they give it to no caller. */
+/**
+ * The members of a state machine that may see a state without the unapplied commands, because they give it to no
+ * caller.
+ */
 export type MachineHints = Omit<
   StateMachine,
   "apply" | "query" | "queryInSteps" | "prepare" | "timerCommand" | "digest" | "subscribe" | "publish" | "trimCache"
@@ -85,30 +94,34 @@ type Inspect = (machine: StateMachine | null) => void;
 
 /**
  * The owner of a node's state machine. The core counts an entry as applied once a `Ready` has returned it, but this
- * class may hold the command and apply it in a later turn. For each `Ready` the driver first tries `answerEarly`, and
- * on a follower `postpone`, which both hold the commands. Otherwise it calls `apply` in its transaction, and then
- * `applied`. Held commands are applied by `applyDeferred`: before later entries, before a read of the state, or when
- * their time is up.
+ * class may leave the command unapplied until a later turn. For each `Ready` the driver first tries `answerEarly`, and
+ * on a follower `postpone`, which both do that. Otherwise it calls `apply` in its transaction, and then `applied`.
+ * `applyDeferred` applies the unapplied commands: before later entries, before a read of the state, or when their time
+ * is up.
  *
- * `instance` and `stateIndex` are the state. `held` has the commands that wait, and the fields beside it have their size
- * and their time. `workLeft`, `foundIndex` and `isFresh` limit how much one turn applies. Other parts of the node set
- * `isPaused`, `skips` and `isEmptied` to keep commands from being applied.
+ * `instance` and `stateIndex` are the state. `unapplied` has the commands that wait, and the fields beside it have
+ * their size and their time. `workLeft`, `foundIndex` and `isFresh` limit how much one turn applies. Other parts of the
+ * node set `isPaused`, `skips` and `isEmptied` to keep commands from being applied.
  *
  * - Commands are applied in the order of the log, in the transaction that saves the applied index. Between turns, the
- *   held commands are exactly those after `stateIndex` that the core counts as applied.
- * - A held command is committed and in the stored log. So a restart loses nothing: the next instance applies it again.
- * - The caller of a held command may already have its result. So code that gives the state to a caller must get it from
- *   `current`, which applies the held commands unless the node is paused. `machine` is only for hints.
- * - The result of a held command must equal the prediction that its caller got. A difference fails an assertion, which
+ *   unapplied commands are exactly those after `stateIndex` that the core counts as applied.
+ * - An unapplied command is committed and in the stored log. So a restart loses nothing: the next instance applies it.
+ * - The caller of an unapplied command may already have its result. So code that gives the state to a caller must get
+ *   it from `current`, which applies those commands unless the node is paused. `machine` is only for hints.
+ * - The result of such a command must equal the prediction that its caller got. A difference fails an assertion, which
  *   ends the instance.
- * - No command is held if a subscriber may want it, if it changes the definitions of tables, or beyond `maxUnapplied`.
+ * - No command stays unapplied if a subscriber may want it, if it changes the definitions of tables, or beyond
+ *   `maxUnapplied`.
  */
 export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
   stateIndex = 0;
   /** The end of the log when this instance started. For a follower, when it met its first committed command. */
   foundIndex = 0;
-  /** The entry that has last woken this node, in a group that rests right after its requests. */
+  /**
+   * The first entry after this node last woke, in a group that becomes quiescent right after its requests
+   * (`keepLeader`).
+   */
   wakingIndex = 0;
   /** While true, this node changes nothing and sends nothing. It answers stale reads. */
   isPaused = false;
@@ -151,8 +164,8 @@ export class Applier {
   }
 
   /**
-   * The only way to read the state. Held commands may have been acknowledged, and the core counts them as applied, so they are
-   * applied first.
+   * The only way to read the state. Unapplied commands may have been acknowledged, and the core counts them as applied,
+   * so they are applied first.
    */
   current(nowMs: number): StateMachine {
     this.applyDeferred(nowMs);
@@ -168,7 +181,10 @@ export class Applier {
     return this.instance[member] !== undefined;
   }
 
-  /** Returns the state machine if its state has changed since the last call. No subscriber waits for a held command. */
+  /**
+   * Returns the state machine if its state has changed since the last call. No subscriber waits for an unapplied
+   * command.
+   */
   takeUnpublished(): StateMachine | null {
     const { hasUnpublished } = this;
     this.hasUnpublished = false;
@@ -280,7 +296,7 @@ export class Applier {
     return !leads || (this.canHold(entries) && this.predict(entries) !== null);
   }
 
-  /** Applies the held commands if they have waited for other writes in vain. */
+  /** Applies the waiting commands if their time is up, and no other write has taken them along. */
   private readonly applyOverdue = (nowMs: number): void => {
     if (!this.isBehind) return;
     if (this.isOverdue(nowMs)) this.driver.turn(nowMs, () => this.applyDeferred(nowMs));
@@ -402,11 +418,13 @@ export class Applier {
   }
 
   private hold(entry: Entry, result: Uint8Array | null, nowMs: number): void {
-    // The next heartbeat applies it. After a single write that one also begins the rest, which saves a row.
+    // A follower leaves the entry that woke it for the next heartbeat. After a single write, that heartbeat also makes
+    // the node quiescent, and both are saved in one row.
     const awaitsHeartbeat = result === null && entry.index === this.wakingIndex;
     const sinceMs = awaitsHeartbeat ? nowMs + this.driver.raft.timing.heartbeatMs / 2 : nowMs;
     this.unappliedSinceMs = this.isBehind ? Math.min(this.unappliedSinceMs, sinceMs) : sinceMs;
-    // A read that meets held commands waits for the disk. So only commands that come often enough to share rows wait long.
+    // A read that meets unapplied commands waits for the disk. So commands wait long only if they come often enough to
+    // share rows.
     const { maxHoldMs = shortHoldMs } = this.instance;
     this.holdMs = nowMs - this.lastUnappliedMs < maxHoldMs / 2 ? maxHoldMs : Math.min(maxHoldMs, shortHoldMs);
     this.lastUnappliedMs = nowMs;
@@ -416,7 +434,10 @@ export class Applier {
     if (!awaitsHeartbeat) this.driver.scheduler.after(this.holdMs, this.applyOverdue);
   }
 
-  /** Subscribers are notified at once, so a node holds no command that one of them may want. */
+  /**
+   * Whether these entries may stay unapplied. Subscribers are notified at once, so no command waits that one of them
+   * may want.
+   */
   private canHold(entries: readonly Entry[]): boolean {
     const bytes = entries.reduce((sum, { data }) => sum + data.length, this.unappliedBytes);
     const maxBytes = Math.min(maxUnapplied.bytes, this.driver.raft.options.maxApplyBytes);
@@ -424,7 +445,10 @@ export class Applier {
     return fits && !entries.some(({ data }) => this.driver.subscriptions.mayWant(data));
   }
 
-  /** After half of their time, a turn that writes applies the held commands, which costs the disk nothing more. */
+  /**
+   * After half of their time, a turn that writes anyway applies the waiting commands, which costs the disk nothing
+   * more.
+   */
   private isDue(nowMs: number): boolean {
     return this.isBehind && nowMs - this.unappliedSinceMs >= this.holdMs / 2;
   }

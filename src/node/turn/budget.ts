@@ -1,19 +1,33 @@
 /**
  * Limits how much of an application's code runs on the leader before Raft may run again.
  *
- * A batch of commands keeps all other events out, and so does a transaction with the code of a wrapped class that continues after a wait. Each is a **slice**.
- * If heartbeats stop for an election timeout, the others elect another leader, and the slice is lost. So a slice ends after a time. On
- * Cloudflare the clock stands still while code runs, so it also ends after a count, which follows what earlier slices have taken.
+ * A leader runs the methods of a replicated class itself, and no heartbeat leaves meanwhile. If heartbeats stop for an
+ * election timeout, the others elect another leader, and the work is lost. A **slice** is one stretch of such code that
+ * keeps all other events out: a batch of commands, or a transaction with code of a wrapped class that continues after a
+ * wait. Each command or continuation in it is a step.
+ *
+ * A slice therefore ends after a time, and a pause lets Raft's events run. But on Cloudflare the clock stands still
+ * while code runs. So a slice also ends after a count of steps, which adapts to the time that earlier slices turn out
+ * to have taken. `Preparation` owns the budget.
  */
 
 import type { Scheduler } from "./scheduler.ts";
 
-/** The count of a new leader. A pause is due after so many steps, also if they were in several slices. */
+/**
+ * The count of steps with which a new leader begins. A pause is also due after this many steps, even if they were in
+ * several slices.
+ */
 const first = 8;
-/** Cheap steps say little about those of a later burst. So the count returns to this one if no slice has needed more for a while. */
+/**
+ * A count that has grown with cheap steps may be too high for a later burst of expensive ones. So it returns to this
+ * one if no slice has needed more for a while.
+ */
 const usual = { count: 32, afterMs: 5000 };
 const highest = 1024;
-/** After a loss, by how much the limit grows with each batch that it has held up. */
+/**
+ * A batch that was lost with the leadership lowers `limit`. Each later batch that reaches the limit raises it by this
+ * much.
+ */
 const regained = 0.1;
 const maxSliceMs = 100;
 
@@ -39,7 +53,7 @@ interface Slice {
 export class Budget {
   /** A call can be cheap until its wait, and expensive after it. So each kind of step earns its own count. */
   private readonly counts = { commands: { most: first, neededMs: 0 }, continuations: { most: first, neededMs: 0 } };
-  /** Less than what was lost with an earlier leadership of this node. */
+  /** The highest count. After this node has lost a batch with its leadership, it is half of that batch. */
   private limit = highest;
   private last: Batch | null = null;
   private slice: Slice = { count: this.counts.commands, begunMs: 0 };
@@ -106,7 +120,8 @@ export class Budget {
   }
 
   /**
-   * Call it before each batch, when the log is applied. The clock can lag, so a lost batch is the last sign of too high a count.
+   * Lowers the counts if the last batch was lost with the leadership. The clock can lag, so such a loss may be the only
+   * sign that the count was too high. Call it before each batch, when the log is applied.
    *
    * @param termAt returns the term of an entry; undefined for one that is no longer in the log
    */

@@ -1,4 +1,10 @@
-/** Ids of commands without an idempotency key, by which a leader recognizes a repetition. */
+/**
+ * Ids of commands without an idempotency key, by which a leader recognizes a repetition.
+ *
+ * If the response to a write is lost, the Worker wants to repeat it, but the write must not take effect twice. So the
+ * leader appends 16 bytes to the command, which come from the id of the request and which the state machine ignores.
+ * For a repetition, `WriteAttempts` looks for that id among the latest results and then in the log.
+ */
 
 import { encodeBase64 } from "../../bytes/base64.ts";
 import { equalBytes } from "../../bytes/compare.ts";
@@ -7,9 +13,15 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { commandIdBytes } from "../../state-machine.ts";
 
-/** The end of each id. Other commands can end alike, which only makes a node keep a result in vain. */
+/**
+ * The last two bytes of each id. A command without an id can end alike, which only makes a node keep its result in
+ * vain.
+ */
 const mark = Uint8Array.of(0xc1, 0xd5);
-/** Repetitions come within a round trip, or after an election, during which nothing is applied. */
+/**
+ * About how many results a node keeps. That is enough, because a repetition comes within a round trip, or after an
+ * election, during which nothing is applied.
+ */
 const maxResults = 1024;
 const maxResultBytes = 4096;
 const bytesPerResult = 400;

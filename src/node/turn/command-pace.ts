@@ -1,12 +1,22 @@
-/** Limits the work and the bytes of the commands that a leader proposes at a time. */
+/**
+ * Limits the work and the bytes of the commands that a leader proposes at a time.
+ *
+ * If a leader proposed all queued commands at once, a short write would wait until every large one before it was stored
+ * and applied. So `Proposals` asks here for each command of a batch. Work is the number of rows that applying a command
+ * reads or writes (`StateMachine.workOf`), and is 0 for most. A prepared command is one that the leader runs before it
+ * proposes its effects (`StateMachine.prepare`).
+ */
 
 /** The most work of commands that are proposed and not applied yet, unless it is a single one. */
 const maxWork = 4096;
 /** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
 const maxBytes = 1024 * 1024;
-/** A batch of prepared commands waits until the one before is applied, so this is all that a round trip carries. */
+/**
+ * The same limit for prepared commands. Their next batch waits until this one is applied, so this is all that a round
+ * trip carries.
+ */
 const maxPreparedBytes = 4 * maxBytes;
-/** Longer commands are long. */
+/** Commands up to this length are short, and do not count towards those limits. */
 export const shortBytes = 1024;
 
 /**

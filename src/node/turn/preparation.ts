@@ -1,4 +1,14 @@
-/** Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`). */
+/**
+ * Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`).
+ *
+ * The methods of a replicated class may use the clock and randomness, so the nodes can't each run them. Instead the
+ * leader runs a command once, and the log gets entries with the changed rows. That is to prepare the command. It must
+ * see the effects of all earlier commands, so only one batch is under way at a time.
+ *
+ * `Proposals` and the state machine's timer get their entries from this class. A batch is postponed if the `Budget`
+ * demands a pause, or if the state machine finishes it after this turn. It is blocked while the nodes still compare
+ * their states, or disagree on their code.
+ */
 
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -7,12 +17,15 @@ import type { Applier } from "./applier.ts";
 import { Budget } from "./budget.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** Whether the first command may depend on the rules of the peers, which only an election shows in time. */
+/**
+ * Whether a restarted leader must be elected again instead of continuing its term. Its first command may depend on the
+ * version of the state machine that its peers run (their rules), and only an election shows that in time.
+ */
 export function needsElection(machine: StateMachine): boolean {
   return machine.prepare !== undefined && machine.needsRules !== false;
 }
 
-/** How often held commands are looked at again. */
+/** How often blocked commands are checked again. */
 export const blockedPollMs = 100;
 /** How long after its deadline a command that has already run is still proposed. */
 const maxGraceMs = 1000;
@@ -41,16 +54,22 @@ export interface BudgetedEntry extends NextEntry {
 type Work = "timer" | "commands";
 
 export class Preparation {
-  /** What was postponed, in the turn that proposes it. If anything else went first, its code would have run in vain. */
+  /**
+   * The kind of work that was postponed, during the turn that finally proposes it. Nothing else may go first, because
+   * its code would then have run in vain.
+   */
   resumes: Work | null = null;
   /** Whether the machine is preparing commands between two turns. */
   isPostponed = false;
-  /** Whether the last batch was held. */
+  /** Whether the last batch was blocked by `isBlocked`. */
   wasBlocked = false;
   private postponedAtMs = 0;
-  /** What the batch that resumes has behind it. A further batch of the same turn has to ask the budget again. */
+  /**
+   * How far the resuming batch had got: it has waited for the budget's pause, or its slice has begun. A further batch
+   * of the same turn has to ask the budget again.
+   */
   private stage: "paused" | "begun" | null = null;
-  /** The count of the last batch. */
+  /** How many steps the budget has allowed the last batch. */
   private most = 0;
   private readonly onReady: () => void;
   /** Whether commands wait until this leader's state is compared with those of its peers. */
@@ -135,8 +154,9 @@ export class Preparation {
   }
 
   /**
-   * The time by which queued commands expire. Under overload they run just before their deadline, and one that is refused after it has
-   * run costs a class its instance.
+   * Returns the time against which the deadlines of queued commands are checked. Under overload, commands run just
+   * before their deadline. If one were refused after it has run, its class would lose its instance. So a resuming batch
+   * gets up to `maxGraceMs` more.
    */
   expiryMs(nowMs: number): number {
     return this.resumes === "commands" ? Math.max(this.postponedAtMs, nowMs - maxGraceMs) : nowMs;

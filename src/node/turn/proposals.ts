@@ -1,7 +1,12 @@
 /**
  * Proposes the commands and membership changes of callers, commands in batches.
  *
- * On Durable Objects each call is a turn of its own, so batching by turn would gain nothing.
+ * Each batch costs every node a write to its disk, so a busy leader should put many commands into one. Other Raft
+ * libraries batch whatever has arrived before the next `Ready`. On Durable Objects each call is an event of its own, so
+ * that would gain nothing. Commands therefore wait in a queue here while the previous batch is being committed.
+ *
+ * A command can also wait for space (`CapacityKeeper`), behind commands with much work (`CommandPace`), or for a slow
+ * voter (`VoterLag`). Others may pass it meanwhile, except those of its lane: the same call, stream or retried write.
  */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
@@ -32,8 +37,8 @@ export interface CommandSequence {
   /** Why one of them was not proposed. No later one is proposed then, so a client can repeat them in their order. */
   refusal: Refused | null;
   /**
-   * Whether that includes a refusal for lack of space or for load. The log has not decided such a command, so in a
-   * repetition of the sequence it would take effect after the later ones.
+   * Whether a refusal for lack of space or for load stops the sequence too. The log has no record of such a refusal. So
+   * if the client repeated the sequence, the refused command would take effect after the later ones.
    */
   readonly stopsAtRefusal?: boolean;
   /** Whether each result is dropped at once, instead of waiting for those of the other commands. */
@@ -85,20 +90,24 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
   readonly preparation: Preparation;
   readonly reads: Pick<ReadRequests, "afterProof">;
   readonly machine: Pick<MachineHints, "workOf" | "mustWait">;
-  /** While they hold much memory, all commands with much work have to wait. */
+  /** While unfinished results of commands retain much memory, all commands with much work have to wait. */
   readonly readSteps: { readonly holdMuch: boolean };
   wakeGroup(suspect: null, nowMs: number): void;
   abort(error: unknown): never;
 }
 
 /**
- * Each batch closes the leader's output gate until it is on the disk, and holds back the appends and responses of the others
- * for so long. So single writes wait until the previous batch is committed. On very long routes this limit ends the wait.
+ * How long single writes wait at most for the commit of the previous batch. Each batch closes the leader's output gate
+ * until it is on the disk, which delays the appends and responses of all other batches. So they wait for that commit,
+ * and on very long routes this limit ends the wait.
  */
 const maxRoundWaitMs = 100;
 /** How long commands wait behind an uncommitted entry if they do not wait for its commit. Other events are handled meanwhile. */
 const pauseMs = 5;
-/** Predicted results take several events to leave the object. The next batch would close the gate in front of them. */
+/**
+ * How long the next batch waits after commands were answered with predicted results. Those responses take several
+ * events to leave the object, and the batch's write would close the output gate in front of them.
+ */
 const responsesMs = 1;
 /** A queue of this size fills the network, so a longer wait would only lower the rate. */
 const fullBatch = { commands: 64, bytes: 64 * 1024 } as const;
@@ -106,9 +115,9 @@ const fullBatch = { commands: 64, bytes: 64 * 1024 } as const;
 const maxSpaceWaitMs = 2000;
 /** The same for a long command and a voter that is behind. A slow minority must not make writes fail. */
 const maxLagWaitMs = 4000;
-/** A check of the lag reads the storage, so it follows only after this many bytes. */
+/** The lag of the voters is checked only after this many proposed bytes, because the check reads the storage. */
 const lagCheckBytes = 256 * 1024;
-/** A longer wait in the queue is a good part of a slow request. */
+/** A longer wait in the queue is logged, because it is a good part of a slow request. */
 const longWaitMs = 500;
 
 /** The state of a queue whose first command has waited long. */

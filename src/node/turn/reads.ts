@@ -1,4 +1,13 @@
-/** Answers reads: waits until the state is recent enough, and then reads it in steps. */
+/**
+ * Answers reads: waits until the state is recent enough, and then reads it in steps.
+ *
+ * `ReadRequests` does the first half. A linearizable read waits for the proof that its leader still led after the read
+ * had arrived, which the core gets from a majority (ReadIndex). A stale read is served from this node's state, unless
+ * the caller has set a maximum age or a minimum index.
+ *
+ * `ReadSteps` does the second half. A long query would block the node and its heartbeats, so the state machine reads it
+ * in steps, and other events run in between. The driver owns both.
+ */
 
 import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -72,7 +81,7 @@ export class ReadRequests {
   ): Promise<CallOutcome> {
     const { driver } = this;
     if (driver.readRefusal !== null) return Promise.resolve(driver.readRefusal);
-    // If the read has to wait, the disk works in the meantime.
+    // Apply the unapplied commands now. If the read then has to wait, the disk works in the meantime.
     if (consistency === "stale") driver.current(nowMs);
     const request = { query, expiresAtMs };
     const isBehind = driver.raft.log.appliedIndex < minIndex;
@@ -219,7 +228,10 @@ export class ReadSteps {
   private waiting: StartedRead[] = [];
   /** Reads without a first step. Most reads need no other, so they go before the long ones. */
   private fresh: Read[] = [];
-  /** Results of commands. They go first, because they hold up a compaction and were promised. */
+  /**
+   * Long results of applied commands. They go before reads, because they delay a compaction, and their commands have
+   * already taken effect.
+   */
   private results: LateResult[] = [];
   private readonly resultShare: Share;
   private firstSteps = 0;
@@ -265,7 +277,8 @@ export class ReadSteps {
 
   /** Continues one read by one step. */
   private readonly proceed = (nowMs: number): void => {
-    // This may add reads that have waited for the held commands. A stopped node has no reads, and must not touch its state.
+    // This applies the unapplied commands, which may add reads that have waited for them. A stopped node has no reads,
+    // and must not touch its state.
     if (!this.isIdle) this.current(nowMs);
     this.firstSteps = 0;
     this.expire(nowMs);

@@ -1,6 +1,10 @@
 /**
  * Connects the state machine's timers with the core: it reports the next due time, and proposes the command when it is
  * due.
+ *
+ * A state machine has no clock of its own. To end a lease, for example, it names a cluster time (`nextTimerMs`), and
+ * the leader proposes its `timerCommand` when that time has come. The core knows when to wake, but nothing about the
+ * state machine. So the driver calls `propose` at the start of each turn, and `tell` at its end.
  */
 
 import type { LeaderView, StateMachine } from "../../state-machine.ts";
@@ -77,7 +81,7 @@ export class StateMachineTimerSource {
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
   propose(current: () => StateMachine, preparation: Preparation, nowMs: number, capacity: Capacity): void {
-    // A held command may have ended the timer.
+    // An unapplied command may have ended the timer, so it is read again from the current state.
     if (this.raft.timerIsDue(nowMs)) this.tell(current());
     this.nowMs = nowMs;
     if (!this.raft.timerIsDue(nowMs)) return;

@@ -1,4 +1,15 @@
-/** The subscribers of a node, which continue when its state machine is replaced. */
+/**
+ * The subscribers of a node, which continue when its state machine is replaced.
+ *
+ * A subscriber is a client with an open stream of messages from the state machine, such as a watch
+ * (`StateMachine.subscribe`). After commands were applied, the driver lets the state machine publish the changes to
+ * them.
+ *
+ * A stream must outlast its state machine, which is replaced when a snapshot is installed or the object has hibernated.
+ * So each subscription provides a resumption: a request that continues after its last message. This class keeps those
+ * up to date. It also disconnects all subscribers if the node has lost contact with its group, because they could not
+ * tell that from a group without changes.
+ */
 
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
@@ -74,7 +85,10 @@ export class Subscriptions {
     this.machine.publish?.();
     this.saveResumptions();
   };
-  /** Also after the last subscriber has left: a state machine does more than to send them messages. */
+  /**
+   * This runs even after the last subscriber has left, because a state machine's `publish` does more than send them
+   * messages.
+   */
   private readonly publishOutsideTurn = (): void => this.guard(this.publish);
   private readonly guard: Guard;
 

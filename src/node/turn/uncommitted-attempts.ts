@@ -1,4 +1,11 @@
-/** Keeps the retries of a long write out of the log while an earlier attempt is uncommitted. */
+/**
+ * Keeps the retries of a long write out of the log while an earlier attempt is uncommitted.
+ *
+ * Suppose that a large write takes longer to commit than the Worker waits for one attempt. Each retry would append the
+ * same megabyte again, and delay the commit further. So `Proposals` lets a retry wait for the entry of the earlier
+ * attempt, or at least until that entry is committed. A write is long if its command exceeds `shortBytes`, or if it has
+ * several commands.
+ */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";

@@ -5,9 +5,15 @@ import type { Progress } from "../../raft/progress.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 
-/** Well within the log that each follower keeps, and a few seconds on the longest routes. */
+/**
+ * A voter that is missing more than this is behind. It is well within the log that each follower keeps, and takes a few
+ * seconds on the longest routes.
+ */
 const maxLagBytes = 6 * 1024 * 1024;
-/** Followers keep no more by default. Waiting has not helped a voter that lacks so much, and would only delay writes. */
+/**
+ * The leader no longer waits for a voter that is missing this much. Followers keep no more of the log by default.
+ * Waiting has not helped that voter, and would only delay writes.
+ */
 const lostLagBytes = 16 * 1024 * 1024;
 
 interface Seen {

@@ -1,4 +1,10 @@
-/** Holds the callers that wait for a proposal, a read or a condition of the node, until their deadline. */
+/**
+ * Keeps the callers that wait for a proposal, a read or a condition of the node, until their deadline.
+ *
+ * The driver handles each event without an `await`, so a request is usually answered in a later turn than the one that
+ * accepted it. A proposal waits here under its log index, and is settled when that index is applied. A read waits under
+ * a number that the core returns when it has confirmed the read. The driver sets its alarm for the earliest deadline.
+ */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { LateSteps } from "../../state-machine.ts";
@@ -148,8 +154,8 @@ export class Waiters {
 }
 
 /**
- * A node of a resting group starts for each request, so the numbers have to repeat in order to stay below 2^53. No reply is late by a
- * million starts.
+ * The numbers of reads repeat after this many starts of the node. A node of an idle group starts for each request, so
+ * they would otherwise exceed 2^53. No reply is late by a million starts.
  */
 const incarnations = 2 ** 20;
 const readsPerIncarnation = 2 ** 32;

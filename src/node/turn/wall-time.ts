@@ -1,4 +1,10 @@
-/** Records in a group's configuration how far its cluster time is behind the wall clock. */
+/**
+ * Records in a group's configuration how far its cluster time is behind the wall clock.
+ *
+ * Entries are stamped with the cluster time, which stops while the group has no leader. After an outage of an hour it
+ * is an hour behind, and so would be every date that a read shows, such as the time of a key's last change. So the
+ * leader records each such lag, with the cluster time from which it applies, and `wallTimeMs` adds it for reads.
+ */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -9,10 +15,13 @@ import { repairChange, type RepairState, repairStateOf } from "../storage/repair
 /** From this cluster time on, the wall clock was ahead by so much. */
 export type Lag = readonly [fromMs: number, lagMs: number];
 
-/** The state of the repair is the one part of a configuration that 0.3.0 keeps through all changes, and shows nowhere. */
+/**
+ * The lags are stored inside the state of the repair, although they are unrelated to it. That is the one part of a
+ * configuration which 0.3.0 keeps through all changes, and shows nowhere.
+ */
 type StoredLags = RepairState & { readonly lags?: readonly Lag[] };
 
-/** A clock can lag by 15 s (`OtherClocks`). */
+/** A smaller difference is not recorded, because a node's own clock can lag by 15 s (`OtherClocks`). */
 const toleratedMs = 20_000;
 const maxLags = 128;
 const timeoutMs = 10_000;

@@ -1,4 +1,12 @@
-/** Holds a leader's commands until states that releases up to 0.2.0 have written are compared (`StateMachine.mayDiffer`). */
+/**
+ * Blocks a leader's commands until states that releases up to 0.2.0 have written are compared
+ * (`StateMachine.mayDiffer`).
+ *
+ * A replicated class runs each call on the leader, and the log gets the changed rows by their keys. That needs exactly
+ * equal states, and the snapshots of 0.2.0 were not exact. So after an upgrade, commands wait for the first check, in
+ * which the nodes compare digests of a part of their states. Only if that shows that a state may differ do they wait
+ * for the whole pass over all parts. `CheckRounds` reports each check here.
+ */
 
 import { firstGuardedRules } from "../../../raft/entry.ts";
 import type { Raft } from "../../../raft/raft.ts";
@@ -22,7 +30,10 @@ export class CommandHold {
   private hasBlocked = false;
   /** Whether the last check has lacked a majority because of the code of its nodes. An outage ends by itself. */
   private isIncomparable = false;
-  /** Whether any report has said or shown so. Null until a peer has taken part in a check. */
+  /**
+   * Whether any report has said that its state may differ, or has had another digest. Null until a peer has taken part
+   * in a check.
+   */
   private mayDiffer: boolean | null = null;
 
   constructor(sinceMs: number) {
@@ -49,7 +60,10 @@ export class CommandHold {
   }
 }
 
-/** The entries before the first command can have earlier rules in a new group, too. */
+/**
+ * Whether the log may have commands from before these rules. Only the first command counts, because the entries before
+ * it can have earlier rules in a new group, too.
+ */
 export function mayHaveEarlierCommands(log: Raft["log"], rules: number): boolean {
   if (log.firstIndex > 1) return true;
   for (let index = 1; index <= log.lastIndex; index += 1) {
