@@ -1,4 +1,10 @@
-/** Limits and results of command batches between the Worker and the leader. */
+/**
+ * Limits and results of command batches between the Worker and the leader.
+ *
+ * A batch is one request with many commands of one caller (`internalPath.proposeAll`). Each command becomes a log entry
+ * of its own, and can succeed or be refused by itself. So the response has one outcome for each, which the node encodes
+ * and the Worker decodes here.
+ */
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";
 import type { RefusalCode, CallOutcome } from "./calls.ts";
@@ -15,8 +21,8 @@ export const maxBatchBytes = 8 * 1024 * 1024;
 export const maxBatchAnswerBytes = 16 * 1024 * 1024;
 
 /**
- * Request: the commands are lines that the caller may repeat as a whole, so the leader proposes none after one that it has
- * refused. Nodes before 0.3.0 ignore it.
+ * A request header: the caller may repeat the whole batch, so the leader proposes no command after one that it has
+ * refused. Otherwise the repetition would apply that command after the later ones. Nodes before 0.3.0 ignore it.
  */
 export const linesHeader = "x-raft-lines";
 

@@ -1,4 +1,10 @@
-/** Encodes several calls of one isolate to the leader, which travel in one request, and their answers. */
+/**
+ * Encodes several calls of one isolate to the leader, which travel in one request, and their answers.
+ *
+ * A Worker may wait for only six calls at a time, and each call to a Durable Object is billed. So under load it
+ * collects the writes and reads of unrelated requests into a bundle. Unlike the commands of a batch, each has its own
+ * timeout, and the node streams each answer as soon as it is known.
+ */
 
 import { type Attempt, type CallOutcome, decodeAttempt, encodeAttempt } from "./calls.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
@@ -18,7 +24,7 @@ export interface BundledCall {
   readonly attempt: Attempt | null;
   /** The lowest index that the state of a read must include. */
   readonly minIndex: number;
-  /** See `internalHeader.rate`. Empty: any number. */
+  /** The caller's limit of requests a second, with its name (`internalHeader.rate`). Empty: no limit. */
   readonly rate: string;
 }
 

@@ -1,4 +1,13 @@
-/** The internal calls between the Worker and the nodes: paths, headers, and JSON bodies. */
+/**
+ * The internal calls between the Worker and the nodes: paths, headers, and JSON bodies.
+ *
+ * Each node of a Raft group is a Durable Object, which the Worker and the other nodes call with `fetch` on its stub.
+ * This module is the contract of those calls: `src/cluster` makes them, and `src/node` answers them. During a deploy
+ * the two sides can run different releases, so the comments say how an earlier one treats a newer path or header.
+ *
+ * A node that does not serve a call responds with a `Refusal`, whose code says whether the command may have taken
+ * effect. A quiescent group is an idle one, without heartbeats.
+ */
 
 import type { GroupSettings, MembershipRefusalCode, MembershipStatus } from "./membership.ts";
 import type { NodeUsage } from "./monitor.ts";

@@ -1,11 +1,20 @@
-/** The calls with which a Worker reads the export of a user's state machine from a node, and restores one. */
+/**
+ * The calls with which a Worker reads the export of a user's state machine from a node, and restores one.
+ *
+ * An export is the node's ordinary snapshot, which the Worker fetches in numbered pages. A restore sends those pages
+ * back: the node stages them beside its tables, and installs them once it is the only member of its group.
+ * `src/machines` makes these calls, and `ExportCalls` answers them.
+ */
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";
 
 /** They take an `ExportRequest` and an `ImportRequest`. Releases before 0.9.0 refuse both. */
 export const transferPath = { export: "/export-state", import: "/import-state" } as const;
 
-/** Programs override the methods of `ClusterClient` that take a path, so the declarations leave these out. */
+/**
+ * Adds these paths to the library's own types, but not to the published declarations. Users' programs override the
+ * methods of `ClusterClient` that take a path, so the published type of a path has to stay as it is.
+ */
 export interface UnexportedPaths {
   /** @internal */
   readonly "/export-state": true;

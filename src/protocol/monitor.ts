@@ -1,4 +1,11 @@
-/** The calls to the monitor, which remembers the health of all groups, and the usage that nodes count. */
+/**
+ * The calls to the monitor, which remembers the health of all groups, and the usage that nodes count.
+ *
+ * To report the health of a deployment, the Worker makes a survey: it asks the nodes of its groups for their status.
+ * Asking every idle group each time would be expensive. So it stores the reports in the monitor, and an idle node sends
+ * the monitor a notice when it wakes. The monitor also sums the counts of the API's requests, and keeps the log lines
+ * of failed and slow ones. `MonitorStore` answers these calls.
+ */
 
 /**
  * One object of the deployment, with the class of the nodes. It is not replicated, so that it costs no consensus and responds
@@ -10,7 +17,10 @@
  */
 export const monitorObject = { group: "_system", node: "_monitor", path: "/monitor" } as const;
 
-/** An older report on an idle group is renewed without a notice, because an idle node can lose its storage. */
+/**
+ * After this time, a survey asks an idle group again although no node has sent a notice, because an idle node can lose
+ * its storage.
+ */
 export const maxIdleAgeMs = 24 * 3_600_000;
 
 /** What the Worker stores about a group. The monitor does not interpret it. */
@@ -49,7 +59,10 @@ export interface Troubles {
 }
 
 export const maxRecentLines = 100;
-/** An isolate collects counts for this long: less than it takes the monitor to hibernate, and than work may follow a response. */
+/**
+ * An isolate collects counts for this long before it sends them. That is less than the monitor takes to hibernate, and
+ * less than the platform lets work continue after a response.
+ */
 export const sendAfterMs = 5000;
 
 export type MonitorCall =

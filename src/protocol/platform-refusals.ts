@@ -1,4 +1,11 @@
-/** Recognizes the limits of Cloudflare in the errors of stubs, which have no codes (Durable Objects docs and reports, 2026-12). */
+/**
+ * Recognizes the limits of Cloudflare in the errors of stubs, which have no codes (Durable Objects docs and reports,
+ * 2026-12).
+ *
+ * A call to a node can fail because the account or the request has reached a limit of the platform. That looks like an
+ * unreachable node, but neither another node nor an election would help. So the Worker's routing and a node's crash
+ * history check the text of such errors here.
+ */
 
 export interface PlatformRefusal {
   /** Its name in errors, in the status of a node and in the log. */

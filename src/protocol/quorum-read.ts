@@ -1,4 +1,10 @@
-/** The answer of one voter in a read without the leader. */
+/**
+ * The answer of one voter in a read without the leader.
+ *
+ * In a quorum read, the Worker sends a query to the voters instead of the leader, so that an idle group need not wake.
+ * A voter answers only if it has applied its whole log. If a majority returns the same bytes, that result includes
+ * every committed write. The Worker's side is `QuorumRead`, and the node's is `ClientRequests.queryAsVoter`.
+ */
 
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 
@@ -12,7 +18,10 @@ export interface VoterAnswer {
   readonly result: Uint8Array;
 }
 
-/** The body of a call to `internalPath.confirm` after voters have differed at one index. Releases before 0.4.0 ignore it. */
+/**
+ * The body of a call to `internalPath.confirm` after voters have returned different results at the same index. The
+ * leader then compares the nodes' whole states. Releases before 0.4.0 ignore it.
+ */
 export const votersDiffer = Uint8Array.of(1);
 
 export function encodeVoterAnswer({ groupId, lastIndex, voters, result }: VoterAnswer): Uint8Array {

@@ -4,13 +4,16 @@ import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { internalHeader } from "./calls.ts";
 
-// To read a body costs the receiver another turn of its event loop, and a write would wait for seven of them.
+// To read a body costs the receiver another event-loop iteration, and a write would wait for seven of them.
 //
 // A call with its body in the header is a GET request. Nodes before 0.2.0 refuse it before it takes effect, so a caller
-// sends one only to an object that has responded in this way. With the header, even an empty one, a caller says that it can
-// read such responses.
+// sends one only to an object that has responded in this way. With the header, even an empty one, a caller says that it
+// can read such responses.
 
-/** In base64 a third more. Cloudflare allows 16 KB for a header. */
+/**
+ * The longest body that travels in the header. In base64 it is a third longer, and Cloudflare allows 16 KB for a
+ * header.
+ */
 const maxShortBytes = 2048;
 /** Limits the memory of an isolate that calls many objects. All others get bodies. */
 const maxReaders = 10_000;

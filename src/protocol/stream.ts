@@ -1,4 +1,11 @@
-/** The contract between a client's stream of commands and the node that serves it. */
+/**
+ * The contract between a client's stream of commands and the node that serves it.
+ *
+ * A client with many writes can send them over one WebSocket to the leader, without waiting for each answer. The node
+ * serves that socket (`CommandStream`), but does not know the format of the messages. The key-value store supplies a
+ * `MessageReader`, which parses them and proposes their commands through `StreamNode`. Answers come in the order of the
+ * commands, so after a close the client continues with the first unanswered one.
+ */
 
 import type { CallOutcome } from "./calls.ts";
 
@@ -33,7 +40,10 @@ export const streamEnds = {
   slow: 1013,
   /** The node has no memory for further commands. */
   overloaded: 1013,
-  /** The node has refused a write, and cannot record that either. So later commands must come after what the client repeats. */
+  /**
+   * The node has refused a write, and can't record that refusal in the log. A repetition of the write could then take
+   * effect after later commands, so the stream takes none.
+   */
   stopped: 1013,
   /** The client's access has to be authorized again, by the Worker that opens its next stream. */
   expired: 1012,
@@ -57,8 +67,8 @@ export interface StreamEnd {
 }
 
 /**
- * Begins the name of a stream whose client is limited, before its base64url. Nodes that do not know limits refuse it, because it
- * has a character that is not in base64url.
+ * Begins the name of a stream whose client has limited rights or a quota, before its base64url. A node of a release
+ * that does not know such limits must not serve the stream. It refuses this name, because the dot is not in base64url.
  */
 export const limitedMark = "limited.";
 
