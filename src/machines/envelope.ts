@@ -1,12 +1,18 @@
-/** Encodes a command of `raftGroup` with what `exactlyOnce` needs to recognize its repetition. */
+/**
+ * Encodes a command of `raftGroup` with what `exactlyOnce` needs to recognize its repetition.
+ *
+ * `raftGroup().propose()` retries a command whose response was lost, so the log can have it twice. It therefore wraps
+ * the user's bytes in an envelope with an id. On the nodes, `exactlyOnce` opens the envelope, and returns the stored
+ * result if it has seen that id before.
+ */
 
 import { equalBytes } from "../bytes/compare.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 
 export interface Envelope {
-  /** From the caller's key, or random. */
+  /** A hash of the caller's idempotency key, or of a random one. */
   readonly id: Uint8Array;
-  /** From the command, so that a key that returns with another command is noticed. */
+  /** A hash of the command, so that the use of the same key for another command is noticed. */
   readonly fingerprint: Uint8Array;
   /** How long the result is kept. */
   readonly keptMs: number;
@@ -15,12 +21,17 @@ export interface Envelope {
 
 /** The first byte of an envelope's result. */
 export const outcomes = { returned: 0, reused: 1, forgotten: 2 } as const;
-/** A row has at most 2 MB, and a failed statement would stop the group. */
+/**
+ * A longer result is not stored for repetitions. A row has at most 2 MB, and a failed statement would stop the group.
+ */
 export const maxKeptResultBytes = 1_900_000;
-/** Of an id, and of a fingerprint. */
+/** The length of an id, and of a fingerprint. */
 export const tagBytes = 16;
 
-/** No UTF-8 text begins like this, so the plain commands of a group's earlier callers pass. The last byte is the format's number. */
+/**
+ * The first bytes of each envelope. A group may also get plain commands from callers without `raftGroup`. No UTF-8 text
+ * begins like this, so such commands are not taken for envelopes. The last byte is the number of the format.
+ */
 const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b, 1);
 
 export function encodeEnvelope({ id, fingerprint, keptMs, command }: Envelope): Uint8Array {

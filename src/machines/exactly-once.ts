@@ -1,4 +1,11 @@
-/** Lets any state machine recognize a repeated command, by the id of its envelope and a table of results. */
+/**
+ * Lets any state machine recognize a repeated command, by the id of its envelope and a table of results.
+ *
+ * `raftGroup().propose()` retries a command whose response was lost, so the log can have it twice. It sends each
+ * command in an envelope with an id. The wrapper in this module applies the command the first time, and stores its
+ * result under that id for the repetitions. The user's state machine sees only the commands, also in its optional
+ * hooks.
+ */
 
 import { equalBytes } from "../bytes/compare.ts";
 import { encodeHex } from "../bytes/digest.ts";
@@ -20,7 +27,10 @@ const takingCommands: readonly string[] = [
   "workOf",
 ] satisfies (keyof StateMachine)[];
 
-/** These would predict a new result for a repeated command, which gets its first one. */
+/**
+ * The hooks that the wrapper hides. They would predict a new result for a repeated command, which has to get its first
+ * one.
+ */
 const predicting: readonly string[] = [
   "answered",
   "foresee",
@@ -41,7 +51,8 @@ const predicting: readonly string[] = [
  * ```
  */
 export function allTables(sql: Sql): readonly string[] {
-  // At the first start, `exactlyOnce` creates its table after this call. With it, a restart would change the list and its digest.
+  // The table of results is left out. At the first start `exactlyOnce` creates it after this call, so with it the list
+  // and its digest would change at a restart.
   return machineTables(sql).filter((name) => name !== keptResultsTable);
 }
 
@@ -97,7 +108,7 @@ function applyOnce(machine: StateMachine, kept: KeptResults, committed: Committe
   return returned;
 }
 
-/** Those of its classes too. */
+/** Returns the names of an object's members, including those of its prototypes. */
 function memberNames(object: object | null): readonly string[] {
   if (object === null || object === Object.prototype) return [];
   return [...Object.getOwnPropertyNames(object), ...memberNames(Reflect.getPrototypeOf(object))];

@@ -1,7 +1,12 @@
 /**
  * Writes and reads the export of a user's state machine.
  *
- * After the number of its format come frames: the `ExportDescription`, and then the pages of a node's snapshot.
+ * `$admin.exportStream` of `raftGroup` calls `exportGroup`. The leader opens a cut, which preserves its tables as they
+ * are while commands go on, and the Worker fetches it page by page, as a peer would fetch a snapshot. `readExport`
+ * verifies such a file for a restore.
+ *
+ * The file begins with the number of its format. Then come frames, each with a length and a checksum: the
+ * `ExportDescription`, and then the pages.
  */
 
 import { concatenate } from "../bytes/records.ts";
@@ -30,7 +35,8 @@ export async function exportGroup(target: Target): Promise<ReadableStream<Uint8A
   const close = async (): Promise<void> => void (await ask(target, node, { step: "close", id }).catch(() => undefined));
   async function* frames(): AsyncGenerator<Uint8Array, void> {
     const writer = new FrameWriter();
-    // The node drops a cut that is not read, so each chunk includes a page.
+    // The node drops a cut that is not read for a while. So the start of the file is sent with the first page, and each
+    // chunk that the reader takes has read a page.
     const start = [Uint8Array.of(exportFormats.machine), await writer.frame(header)];
     for (let [sequence, isLast] = [0, false]; !isLast; sequence += 1) {
       const page = await persist(target, (left) => ask(left, node, { step: "read", id, sequence })).catch(failed);

@@ -1,4 +1,10 @@
-/** Makes the calls of an export or a restore, each of which can be repeated. */
+/**
+ * Makes the calls of an export or a restore, each of which can be repeated.
+ *
+ * An export or a restore of a user's state machine takes many calls to one node, one for each page, and a single lost
+ * call must not fail it. `callOnce` makes a call and turns the node's refusal into an `ApiError`. `persist` repeats it
+ * after errors that may pass, and `explaining` tells the user what the final error means for the whole task.
+ */
 
 import type { Target } from "../cluster/access/target.ts";
 import { ApiError, type ErrorCode, hasCode, withPeriod } from "../cluster/base/errors.ts";
@@ -17,8 +23,8 @@ const errorCodes: Partial<Record<RefusalCode, ErrorCode>> = {
 };
 
 /**
- * Repeats work that has met a node which is busy or does not respond. A call can be lost in silence, so an attempt gets a third of the
- * target's time, and so does the next one.
+ * Repeats work that has met a node which is busy or does not respond. A lost call shows only by its timeout. So each
+ * attempt gets a third of the target's time, which leaves time for further ones.
  */
 export async function persist<Result>(
   target: Target,

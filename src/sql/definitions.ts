@@ -1,4 +1,12 @@
-/** Describes all that a state machine has defined in its database, and removes it. */
+/**
+ * Describes all that a state machine has defined in its database, and removes it.
+ *
+ * The commands of a replicated class create their own tables, indexes, views and triggers. So a snapshot or a copy has
+ * to carry their `CREATE` statements, and its receiver has to drop its own first. Most of this module deals with what
+ * makes that hard in SQLite: full-text indexes with their hidden tables, the counters of `AUTOINCREMENT`, and foreign
+ * keys, which can't be switched off within a transaction. A child is a table with a foreign key, and its parent is the
+ * table that it refers to.
+ */
 
 import { folded, tokensOf } from "./tokens.ts";
 import type { Sql } from "../state-machine.ts";
@@ -32,7 +40,10 @@ export interface ForeignKey {
   readonly to: readonly string[];
 }
 
-/** How the names of a virtual table's own tables end. `pragma_table_list` would compile all views, which can fail the transaction. */
+/**
+ * SQLite stores a virtual table `x` in ordinary tables such as `x_data`. These are the ends of their names, by module.
+ * `pragma_table_list` could name them too, but it compiles all views, which can fail the transaction.
+ */
 export const shadowEnds = new Map([
   ["fts5", ["config", "content", "data", "docsize", "idx"]],
   ["rtree", ["node", "parent", "rowid"]],
@@ -56,7 +67,10 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
   return type === "table" && sql.startsWith("CREATE VIRTUAL");
 }
 
-/** FTS5 takes the beginning of an option's name for the first one that begins so. */
+/**
+ * The options that matter here, in the order of FTS5. It accepts any beginning of an option's name, and takes it for
+ * the first option that begins so.
+ */
 const options = ["content", "content_rowid", "columnsize"] as const;
 
 /** Returns the value of an option of a virtual table, as SQLite compares names. */
@@ -66,11 +80,18 @@ export function optionOf({ sql }: SchemaEntry, option: (typeof options)[number])
   return tokens.find((_, at) => tokens[at - 1]?.key === "=" && isOption(tokens[at - 2]?.key))?.value;
 }
 
-/** A virtual table is a full-text index of an ordinary one, so each node can build it. */
+/**
+ * Returns the statement that fills a full-text index from its ordinary table. Each node can run it, so the index's own
+ * rows need not be sent.
+ */
 export function rebuilding(name: string): string {
   return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
 }
 
+/**
+ * No statement can create `sqlite_sequence` directly. SQLite creates it with the first table that has `AUTOINCREMENT`,
+ * and keeps it.
+ */
 const creatingSequences = [
   'CREATE TABLE "raft_staged_ (counter)" (id INTEGER PRIMARY KEY AUTOINCREMENT)',
   'DROP TABLE "raft_staged_ (counter)"',

@@ -1,4 +1,11 @@
-/** Computes the digest of a state machine's tables, a part at a time. */
+/**
+ * Computes the digest of a state machine's tables, a part at a time.
+ *
+ * Nodes detect a wrong replica by comparing hashes of their tables (`StateMachine.digest`). To hash everything at once
+ * would block a large node. So each call reads only about `work` rows, in the order of the tables' names and keys, and
+ * returns the position at which the next part begins. Nodes with equal rows must end the part at the same row. A shape
+ * lists the key and the columns of one table that go into the hash.
+ */
 
 import type { DigestPart, Sql, SqlRow } from "../state-machine.ts";
 import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
@@ -12,8 +19,9 @@ export type AddRelated = (hash: RowHash, table: string, rows: readonly SqlRow[])
 type KeyValue = Exclude<Exact, RawText | null>;
 
 /**
- * Where a part begins. Without `skipped`, after the row with this key. Otherwise `key` is an earlier key or the beginning of
- * a long one, and the part begins after so many rows from there.
+ * Where a part begins. Usually `skipped` is 0, and the part begins after the row with this key. But a key can be too
+ * long for a header, or have a value that JSON can't express. Then `key` is the beginning of that key or an earlier
+ * key, and the part begins `skipped` rows from there.
  */
 interface Position {
   readonly table: string;
@@ -25,7 +33,10 @@ export interface Shape {
   readonly table: string;
   readonly key: readonly string[];
   readonly columns: readonly string[];
-  /** Computes a number from what else must be equal in a row. */
+  /**
+   * An SQL expression whose number is hashed with each row. It covers what JavaScript can't see, such as whether a
+   * value is an integer.
+   */
   readonly details?: string;
   /** Whether the sizes of texts count, too. JavaScript reads invalid UTF-8 like the longer text that has replaced it. */
   readonly hasSizes?: true;
@@ -33,7 +44,7 @@ export interface Shape {
 
 /** So many bytes take as long as a short row. */
 const bytesPerRow = 512;
-/** Of a table, and of the result of a statement (Durable Objects docs, "Limits"). */
+/** The most columns of a table, and of the result of a statement (Durable Objects docs, "Limits"). */
 const maxColumns = 100;
 /** A position travels in a header, so it has only so many characters or bytes of a key. */
 const maxKeyLength = 128;

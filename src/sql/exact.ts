@@ -1,4 +1,11 @@
-/** Reads and writes SQLite's values without the losses of JavaScript's numbers and strings. */
+/**
+ * Reads and writes SQLite's values without the losses of JavaScript's numbers and strings.
+ *
+ * Snapshots and copies must reproduce each row exactly, but the platform's SQL API does not. It rounds integers beyond
+ * 2^53, stores every number as a real unless the column converts it, and replaces invalid UTF-8. So `readExact` first
+ * reads rows in the plain way, and looks for signs of such a loss. Only then does it read them again, with each value
+ * cast to a lossless form. `insertExact` casts them back.
+ */
 
 import type { Sql } from "../state-machine.ts";
 import { insertRows, type RowTarget, type Value } from "./insert-rows.ts";
@@ -13,12 +20,15 @@ export class RawText {
 }
 
 /**
- * A value of a column. The platform binds each number as a real. So an integer is a `bigint` unless a number holds it, and its
- * column converts that back.
+ * A value of a column. The platform binds each JavaScript number as a real. So an integer is a number only if that is
+ * exact and its column converts whole reals back to integers. Any other integer is a `bigint`.
  */
 export type Exact = Value | bigint | RawText;
 
-/** What a column does with integers: turns whole reals into them, never holds any, or stores whatever it gets. */
+/**
+ * What a column does with integers. `numeric` converts whole reals to them, `other` (text or real) never stores any,
+ * and `none` stores whatever it gets.
+ */
 export type Affinity = "numeric" | "other" | "none";
 
 export interface ReadColumn {
@@ -30,8 +40,9 @@ export interface ReadColumn {
 /** The most columns of a result, and the most parameters of a statement (Durable Objects docs, "Limits"). */
 export const maxValues = 100;
 /**
- * If a table has triggers, SQLite passes the rows of one statement through a temporary table, where they are larger and can exceed
- * 2 MB. It does not for a single row. A character can have three bytes.
+ * A row of this size is inserted by a statement of its own. If a table has triggers, SQLite passes the rows of one
+ * statement through a temporary table, where they are larger and can exceed 2 MB. It does not do that for a single row.
+ * The size counts characters, each of which can have three bytes.
  */
 const largeRowSize = 600_000;
 /** JavaScript decodes invalid UTF-8 as this character. */

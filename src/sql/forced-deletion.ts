@@ -1,4 +1,10 @@
-/** Deletes rows without the actions of foreign keys, which no pragma can switch off within a transaction. */
+/**
+ * Deletes rows without the actions of foreign keys, which no pragma can switch off within a transaction.
+ *
+ * To drop a table, SQLite deletes its rows and runs the actions of the foreign keys that refer to them, such as
+ * `ON DELETE SET NULL`. Such an action can fail, but a node must still be able to replace its tables by a snapshot.
+ * `dropDefinitions` falls back on this module then.
+ */
 
 import type { Sql } from "../state-machine.ts";
 import { listed, quoted } from "./table-shape.ts";
@@ -7,10 +13,12 @@ const child = quoted("raft_staged_ (child)");
 const mark = "raft_skips_the_actions";
 
 /**
- * SQLite deletes a row before it runs the actions, and begins with those of the newest table. `RAISE(FAIL)` there ends the statement
- * and keeps the deletion. That takes two statements for each row. Foreign keys must not be checked meanwhile.
+ * SQLite deletes a row before it runs the actions, and begins with those of the newest table. So this creates a new
+ * child table, whose trigger stops the statement with `RAISE(FAIL)`. That keeps the deletion, and skips all other
+ * actions. It takes two statements for each row. Foreign keys must not be checked meanwhile.
  *
- * @param to the columns to which a foreign key refers, or none for the primary key. Rows with a null there have no children, and stay
+ * @param to the columns to which a foreign key refers, or none for the primary key. Rows with a null there have no
+ * children, and stay
  */
 export function deleteWithoutActions(sql: Sql, table: string, to: readonly string[]): void {
   const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";

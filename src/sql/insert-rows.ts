@@ -1,4 +1,10 @@
-/** Inserts many rows with few statements. */
+/**
+ * Inserts many rows with few statements.
+ *
+ * One statement with many rows is faster than one for each row, but a statement may have only 100 parameters.
+ * `insertRows` divides the rows accordingly. `AppendedRows` lets the key-value store collect the rows of several
+ * commands for it.
+ */
 
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../state-machine.ts";
 
@@ -16,7 +22,7 @@ type Course = "same" | "rising" | "free";
 
 /** The most parameters of a statement in a Durable Object (Durable Objects docs, "Limits"). */
 const maxParameters = 100;
-/** Most inserts need the same few statements. To write one takes longer than to find it. */
+/** The texts of recent statements. Most inserts need the same few, and building one takes longer than looking it up. */
 const statements = new Map<string, string>();
 const maxStatements = 256;
 

@@ -1,4 +1,11 @@
-/** Reads the rows of a table from one key to another, a few at a time. */
+/**
+ * Reads the rows of a table from one key to another, a few at a time.
+ *
+ * When an object is exported, or moves between a plain and a replicated class, its tables are copied in pages, each
+ * with the rows of one range of keys (`replicated/transfer`). Rows can be huge, so their sizes are measured in SQL
+ * before any is read. A range excludes its first key (`after`) and includes its last (`upTo`), and null leaves that end
+ * open.
+ */
 
 import { compareKey, quoted, type TableShape } from "./table-shape.ts";
 import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "./exact.ts";
@@ -8,7 +15,7 @@ import type { Sql } from "../state-machine.ts";
 
 type Row = readonly Exact[];
 
-/** A single row can exceed this, and a row has 2 MB at most. */
+/** The most bytes that are read at a time. A single row can exceed this, and a row has 2 MB at most. */
 export const sliceBytes = 200_000;
 export const sliceRows = 5000;
 
@@ -54,12 +61,18 @@ export function fittingRows(
   return { count, bytes };
 }
 
-/** Without its table, a name in `ORDER BY` first means a column of the result. */
+/**
+ * Returns the key for `ORDER BY`. Each column is named with its table, because a bare name there first means a column
+ * of the result.
+ */
 export function orderOf({ name, key, collations }: TableShape): string {
   return key.map((column, at) => `${quoted(name)}.${quoted(column)}${collations[at] ?? ""}`).join(", ");
 }
 
-/** A key with a null can be in no range. Only a key from `orderedBy` can have one, and SQLite reads no rows for others. */
+/**
+ * Throws an error if a row has a null in its key, because such a row would be in no range. Only a key from `orderedBy`
+ * can have one, and for other keys SQLite reads no rows here.
+ */
 export function refuseNullKeys(sql: Sql, { name, key }: TableShape): void {
   for (const column of key) {
     const select = `SELECT 1 FROM ${quoted(name)} WHERE ${quoted(column)} IS NULL LIMIT 1`;

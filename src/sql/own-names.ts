@@ -1,4 +1,11 @@
-/** The names in a node's database that belong to this library or to the platform, and not to a class. */
+/**
+ * The names in a node's database that belong to this library or to the platform, and not to a class.
+ *
+ * A user's class shares one SQLite database with its node. Its SQL must not touch the library's tables, and snapshots
+ * must leave out those that differ between nodes. So there are two kinds. Local names, such as the Raft log, belong to
+ * one node. Parts, such as a class's schedules, are replicated with the user's tables. A cut is the set of triggers and
+ * tables that preserves a state while a snapshot or an export reads it.
+ */
 
 /** The tables that each node has for itself. A test compares them with the source. */
 const nodeTables = [
@@ -16,7 +23,7 @@ const nodeTables = [
 ];
 /** A node derives these tables, views and triggers from those of its state machine. */
 const derived = ["cursor", "cut", "staged", "watch"];
-/** The tables and indexes in which a replicated object keeps what its methods ask for. */
+/** The tables and indexes in which the library keeps a replicated object's values, schedules, effects and the like. */
 const parts = [
   "attendance",
   "calls",
@@ -53,7 +60,10 @@ export const triggerPrefix = "raft_watch_on_";
  * its own, and drops them.
  */
 export const exportPrefix = `${triggerPrefix}export_`;
-/** The keys of the rows that a class has changed. Triggers add to it while it has a first row, in a transaction that is undone. */
+/**
+ * The table in which triggers note the keys of the rows that a class changes. They do so only while it has a first row,
+ * which is only within a transaction that is undone afterwards.
+ */
 export const notesTable = "raft_watch_notes";
 const noteKeys = Array.from({ length: 32 }, (_, at) => `k${at}`);
 export const creatingNotes = `CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${noteKeys.join(", ")})`;

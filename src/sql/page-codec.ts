@@ -1,4 +1,10 @@
-/** Encodes rows of tables as the pages of a snapshot. */
+/**
+ * Encodes rows of tables as the pages of a snapshot.
+ *
+ * A node sends its tables to a peer in pages, each with blocks of rows from one or more tables. Every value has a tag
+ * for its type, so that large integers and invalid UTF-8 arrive unchanged (`Exact`). `SqlSnapshots` writes and reads
+ * the pages, and nodes of different releases exchange them.
+ */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import { type Exact, RawText } from "./exact.ts";

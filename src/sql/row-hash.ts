@@ -1,4 +1,9 @@
-/** A hash of SQL values with 64 bits, which detects accidents, not attacks. */
+/**
+ * A hash of SQL values with 64 bits, which detects accidents, not attacks.
+ *
+ * Nodes compare their tables by this hash, and backups compare their content with that of a group. It is synchronous,
+ * unlike `crypto.subtle`, so it can run within a transaction.
+ */
 
 import type { SqlValue } from "../state-machine.ts";
 

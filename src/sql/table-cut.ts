@@ -1,4 +1,11 @@
-/** Reads one table as it was at a certain moment, in the order of its key, while it continues to change. */
+/**
+ * Reads one table as it was at a certain moment, in the order of its key, while it continues to change.
+ *
+ * A snapshot or an export is sent in many pages, and commands go on changing the table in between. Copying the table
+ * first would double its size. So a cut copies on write: triggers save a row into a side table before its first change,
+ * and a read merges those saved rows with the unchanged ones. The cursor is a further table, with the key up to which
+ * the receiver has the rows. `SqlSnapshots` opens one cut for each table.
+ */
 
 import { type Exact, insertExact, joined, maxValues, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
@@ -15,7 +22,10 @@ export interface CutRows {
   readonly done: boolean;
 }
 
-/** A side table. It holds the key and some other columns, because all might be more than a table can have. */
+/**
+ * A table for the saved rows. It has the key and some of the other columns. A wide table needs several, because all its
+ * columns and the added ones could be more than a table may have.
+ */
 interface Side {
   readonly table: string;
   readonly columns: readonly string[];
@@ -45,7 +55,10 @@ export class TableCut {
   private readonly cursor: string;
   private readonly isBare: boolean;
   private readonly prefix: string;
-  /** The key of the last row that the peer has. Null: the cursor has it, unless the peer has no row. */
+  /**
+   * The key of the last row that the receiver has. Null if it has yet to be read from the cursor, or if the receiver
+   * has no row.
+   */
   private received: readonly Exact[] | null = null;
   /** About how many rows to measure for the next page. */
   private likelyRows = maxRows;
@@ -69,7 +82,10 @@ export class TableCut {
     this.cursor = quoted(`${this.prefix}cursor_${name}`);
   }
 
-  /** Whether the open cut has this shape. Releases up to 0.2.0 cut each table by its primary key, and into one side table. */
+  /**
+   * Whether the side table in the database has the columns that this class expects. A cut from a release up to 0.2.0
+   * may not: those ordered each table by its primary key, and used a single side table.
+   */
   get fits(): boolean {
     const { name, columns } = this.shape;
     const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";
@@ -101,7 +117,8 @@ export class TableCut {
       );
     }
     sql.exec(`CREATE TABLE ${cursor} (${defined(key)})`);
-    // The statements of a replicated class are undone, and their `rowsWritten` would count the saved rows.
+    // A replicated class first runs its statements on the leader and undoes them, while `notesTable` has rows. The
+    // triggers must not run then, because `rowsWritten` would count the saved rows.
     const hasNotes = sql.exec("SELECT 1 FROM pragma_table_info(?)", notesTable).toArray().length > 0;
     const unless = hasNotes ? `WHEN NOT EXISTS (SELECT 1 FROM ${notesTable})` : "";
     for (const { name, when, body } of this.triggers(hasNotes)) {

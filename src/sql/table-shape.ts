@@ -1,4 +1,13 @@
-/** Reads a table's columns, keys and definition from SQLite's schema. */
+/**
+ * Reads a table's columns, keys and definition from SQLite's schema.
+ *
+ * Snapshots, exports and the recording of a class's changes must work on any table that a user defines. They all read
+ * its rows by a key, and put triggers on it. A `TableShape` has what they need for that.
+ *
+ * The hard part is `INSERT OR REPLACE`, which deletes the rows that have an equal unique key without running their
+ * delete triggers. A trigger before the write has to find those rows itself. So the shape has a conflict for each
+ * unique index: an SQL condition that matches them.
+ */
 
 import { assert } from "../raft/assert.ts";
 import { type Affinity, affinityOf, type Exact, joined, placeholderOf, type ReadColumn } from "./exact.ts";
@@ -21,9 +30,12 @@ export interface TableShape {
   /** For a trigger: conditions of which one holds for each row `t` that is in the way of the row `NEW`. */
   readonly conflicts: readonly string[];
   /**
-   * Whether those conditions can miss rows. `NEW` has neither its rowid yet nor the affinities of its columns, and a unique index
-   * can compute something from the one, or compare by the others. Such a table gets no trigger before an insert, for which SQLite
-   * computes with the rowid -1. So one whose generated column could fail for that counts, too.
+   * Whether those conditions can miss rows. In a trigger before an insert, `NEW` has neither its rowid yet nor the
+   * affinities of its columns. So they can miss if a unique index computes something from the rowid, or compares by the
+   * affinities.
+   *
+   * Such a table gets no trigger before an insert. With that trigger SQLite would compute the generated columns for the
+   * rowid -1, so this is also true if one of them could fail for that value.
    */
   readonly hasHiddenConflicts: boolean;
   /** The columns on which those conditions depend. */
@@ -38,7 +50,7 @@ type Column = { name: string; type: string; pk: number; hidden: number; is_requi
 type IndexPart = { index_name: string; origin: string; name: string | null; collation: string };
 export type SchemaEntry = { type: string; name: string; tbl_name: string; sql: string };
 
-/** A statement has 100 parameters, and some need each part of the key twice. */
+/** The most columns of a key. A statement can have 100 parameters, and some need each part of the key twice. */
 const maxKeyColumns = 32;
 /** The operators and functions that throw errors for some values. */
 const mayFail = /->|\b(?:like|glob)\b|\b(?:json\w*|abs|hex|quote|unistr|zeroblob)\W*\(/i;

@@ -1,4 +1,10 @@
-/** Divides the text of SQL into tokens, as SQLite does. */
+/**
+ * Divides the text of SQL into tokens, as SQLite does.
+ *
+ * SQLite's pragmas do not reveal everything about a definition or a statement, such as its foreign keys or the
+ * expressions of an index. A regular expression on the text would be misled by strings, quoted names and comments. So
+ * the code that inspects a user's SQL searches these tokens instead.
+ */
 
 export interface Token {
   /** `word`: a keyword or a name without quotes. `other`: a number, a blob, a parameter or a sign. */
@@ -13,7 +19,10 @@ export interface Token {
   readonly depth: number;
 }
 
-/** The groups are a space, a string, a quoted name and a word. With names they would be slower. */
+/**
+ * Matches one token. Its groups are a space or comment, a string, a quoted name and a word. Named groups would be
+ * slower.
+ */
 const token = new RegExp(
   [
     String.raw`([ \t\n\f\r][ \t\n\v\f\r]*|\uFEFF|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
