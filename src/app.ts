@@ -1,4 +1,10 @@
-/** The public API as one hono app, with authorization and error handling. */
+/**
+ * The public API as one hono app, with authorization and error handling.
+ *
+ * `createApp` builds the HTTP API that a Worker serves in front of the nodes. The routes of a group are mounted twice:
+ * below `/v1` for the default group, and below `/v1/groups/:group`. They reach the nodes through one `ClusterClient`.
+ * The order matters: routes that are added before `guardRoutes` need no token, or check it themselves.
+ */
 
 import type { Hono } from "hono";
 import { type ApiEnvironment, keepAliveOf } from "./api/group-request.ts";
@@ -86,5 +92,8 @@ const noStore =
 const misplaced =
   "The API's paths begin with /v1/. To serve it below another path, use mountStore(path) of durable-raft.";
 
-/** A local cluster looks for the API only in a Worker that has created one. */
+/**
+ * Counts the calls of `createApp`. The local cluster of the command line looks for the API only in a Worker that has
+ * made one.
+ */
 export const createdApps = { count: 0 };

@@ -34,7 +34,8 @@ export function runBackups(env: Env): Promise<void> {
 
 async function backUpPlan(env: Env, firedMs: number): Promise<void> {
   const ofGroups = hasStore(env) ? runGroupBackups(env) : Promise.resolve();
-  // Both need all connections of the trigger, but slow groups must not take all of its time.
+  // The backups of groups and those of replicated objects each need all connections of the trigger, so the groups go
+  // first. But slow groups must not take all of its time, so the objects wait for `maxHeadStartMs` at most.
   const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));
   await finishAll([ofGroups, ofObjects]);
 }
@@ -44,7 +45,7 @@ async function finishAll(work: readonly Promise<unknown>[]): Promise<void> {
   for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
 }
 
-/** How long the post waits for the outcome of the backups. */
+/** How long the post of changes in health waits for the outcome of the backups. */
 const maxBackupWaitMs = 60_000;
 const maxHeadStartMs = 5 * 60_000;
 

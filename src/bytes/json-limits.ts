@@ -1,28 +1,47 @@
-/** Checks the shape of JSON before it is parsed, because a parsed value can take fifty times the memory of its text. */
+/**
+ * Checks the shape of JSON before it is parsed, because a parsed value can take fifty times the memory of its text.
+ *
+ * A request body within the limit of bytes can still exhaust the isolate's memory or block it for seconds, for example
+ * with millions of empty arrays. So the API calls `jsonExcess` before `JSON.parse`. It scans the text once, and counts
+ * the values, the depth, the members and the digits. Shapes that cost V8 more than usual count as several values.
+ * Metadata is the field `metadata` of a request, which is the only place where users choose the names.
+ */
 
 import { stringEnd } from "./repeated-name.ts";
 
-/** A transaction with all its 8,192 operations has fewer, without their metadata. */
+/**
+ * The most values in a text. The largest valid request, a transaction with all its 8,192 operations, has fewer without
+ * their metadata.
+ */
 export const maxJsonValues = 200_000;
 /** A number of so many digits may become a bigint, and counts as several values because that takes longer. */
 const [longDigits, valuesPerLong] = [16, 4];
 /** A member with a name such as "34" can give its object a list of that length, so it counts as further values. */
 const valuesPerNumbered = 5;
 const numberedName = /"(?:(?:\\u003)?\d){1,10}"[ \t\r\n]*:/g;
-/** Far more than any valid request has, so that most mistakes get the more helpful error of their field. */
+/**
+ * The deepest nesting. It is far more than any valid request has, so that most invalid ones get the more helpful error
+ * of their field.
+ */
 export const maxJsonDepth = 20_000;
-/** The members of one object. Metadata can have about 200. */
+/** The most members of one object. Metadata can have about 200. */
 export const maxJsonMembers = 4096;
-/** The time that a bigint takes grows faster than its length. */
+/** The most digits of a number. The time to parse a bigint grows faster than its length. */
 export const maxJsonDigits = 4096;
-/** V8 gives much longer strings of one length the same hash, so the time for many such names grows quadratically. */
+/**
+ * The longest name of a member. V8 gives much longer strings of one length the same hash, so the time for many such
+ * names grows quadratically.
+ */
 export const maxJsonNameLength = 8192;
 
-/** The different names outside of metadata. A request has a few dozen, and each new one takes the parser long. */
+/** The most different names outside of metadata. A valid request has a few dozen, and each new one is slow to parse. */
 const maxNames = 10_000;
-/** Metadata with so many values is far too long, whichever they are. */
+/** Metadata with more values than this exceeds its limit of bytes, whichever values they are. */
 const maxMetadataValues = 1024;
-/** A text with fewer values is parsed quickly, and then gets the error that names its field. */
+/**
+ * Such metadata is refused here only in a text with more values than this. A smaller text is parsed quickly, and then
+ * gets the error that names its field.
+ */
 const fewValues = 20_000;
 
 const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
@@ -32,8 +51,8 @@ const isToken = Uint8Array.from({ length: 0x80 }, (_, code) =>
 );
 
 /**
- * A sentence about the first limit that the text exceeds. Undefined if it is within all. The text need not be valid: the search
- * may end at a mistake, because the parser ends there too.
+ * Returns a message about the first limit that the text exceeds, or undefined if it is within all. The text need not be
+ * valid JSON. The scan may end at a syntax error, because the parser ends there too.
  */
 export function jsonExcess(text: string): string | undefined {
   if (text.length <= maxJsonDigits) return undefined;

@@ -1,4 +1,10 @@
-/** Finds the values in JSON text that arrives in pieces, without parsing them. */
+/**
+ * Finds the values in JSON text that arrives in pieces, without parsing them.
+ *
+ * An imported dump, or a stream of requests to etcd's API, can be far larger than the memory of an isolate. Their
+ * readers extend this class to cut the text into single values, and parse one at a time. A piece is one chunk of the
+ * text as it arrives. The open value is the one that has begun and is not complete yet.
+ */
 
 const [quote, comma, backslash] = [0x22, 0x2c, 0x5c];
 const maxParts = 64;
@@ -19,7 +25,10 @@ export abstract class JsonSplitter {
   private at = 0;
   /** The part of the open value that was in earlier pieces. */
   private begun = "";
-  /** Its latest parts, which are joined before they are added to it: each addition takes 32 bytes, however short it is. */
+  /**
+   * The latest parts of the open value, which are joined before they are added to `begun`. Each addition to a string
+   * takes 32 bytes of memory, however short it is.
+   */
   private readonly parts: string[] = [];
   private begunLength = 0;
   /** Where the open value begins in the piece. -1 between values. */

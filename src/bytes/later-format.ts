@@ -1,4 +1,9 @@
-/** The message for data of a later release, which a caller also recognizes when a node has thrown it. */
+/**
+ * The message for data of a later release, which a caller also recognizes when a node has thrown it.
+ *
+ * After a rollback, a node can find a storage or a log entry that it can't read. It then throws an error with this
+ * text. The Worker recognizes the text, and adds the advice to deploy the later release again.
+ */
 
 const cause = "was written by a later release";
 

@@ -1,8 +1,16 @@
-/** Lists that build an element at each access, and keep none. */
+/**
+ * Lists that build an element at each access, and keep none.
+ *
+ * A read of the store can return many thousand short items, and as objects they take about ten times their encoded
+ * length. So the store's codec and queries keep them encoded, and wrap them in a list that looks like an array.
+ */
 
 const lazyLists = new WeakSet<readonly unknown[]>();
 
-/** Like `map`, and it follows changes of the source. The result is an array to all but `structuredClone`. */
+/**
+ * Like `source.map(build)`, but `build` runs at each access, so the list also shows later changes of the source. The
+ * result is a proxy, which everything but `structuredClone` accepts as an array.
+ */
 export function lazyList<Source, Element>(
   source: readonly Source[],
   build: (from: Source, at: number) => Element,

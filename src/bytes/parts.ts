@@ -1,4 +1,10 @@
-/** Encodes sequences of byte strings, as one body or as a stream of unknown length. */
+/**
+ * Encodes sequences of byte strings, as one body or as a stream of unknown length.
+ *
+ * A part is a byte string with its length before it. A batch of commands is one body that begins with the number of its
+ * parts. A node's streamed response, for a subscription or a bundle of calls, has no such number. It ends with a mark
+ * instead, so that the Worker can tell a complete stream from one that was cut off.
+ */
 
 import { ByteReader, ByteWriter, MalformedError } from "./records.ts";
 
@@ -16,7 +22,10 @@ export function encodeLengthPrefixed(part: Uint8Array): Uint8Array<ArrayBuffer> 
   return new ByteWriter(4 + part.length).bytes(part).finish();
 }
 
-/** A number for the reader of a stream, between two parts. A reader of 0.3.0 refuses it. */
+/**
+ * Encodes a note: a number between two parts that is meant for the reader of the stream, such as the node's new term. A
+ * reader of 0.3.0 refuses it.
+ */
 export function encodeNote(note: number): Uint8Array {
   return new ByteWriter(16).u32(noteMark).bytes(new ByteWriter(8).u53(note).finish()).finish();
 }
@@ -41,7 +50,10 @@ export function decodeParts(body: Uint8Array, maxParts = Number.POSITIVE_INFINIT
 export class PartsReader {
   /** True once the end mark was read: no part is missing. */
   ended = false;
-  /** The length of the part that has begun, or 0. Its memory is taken with the next chunk, so a caller can wait for that. */
+  /**
+   * The length of the part that has begun, or 0. Its buffer is allocated only with the next chunk, so a caller can
+   * first wait until there is memory for it.
+   */
   openBytes = 0;
   /** The last one that was read. */
   note: number | null = null;

@@ -1,4 +1,10 @@
-/** Writes and reads binary records with big-endian numbers. */
+/**
+ * Writes and reads binary records with big-endian numbers.
+ *
+ * Log entries, the frames between nodes, and the store's commands are all encoded with `ByteWriter`, and decoded with
+ * `ByteReader`. A record has no field names or types, so its reader must call the same methods in the same order. The
+ * reader checks every length, and throws a `MalformedError` for bytes that do not fit.
+ */
 
 interface Buffer {
   readonly bytes: Uint8Array<ArrayBuffer>;
@@ -8,7 +14,7 @@ interface Buffer {
 }
 
 const encoder = new TextEncoder();
-/** In characters. */
+/** Texts of up to this many characters are first tried as ASCII, which is faster than `TextEncoder`. */
 const shortLength = 256;
 const lengthBytes = 4;
 const sharedBytes = 8192;

@@ -12,7 +12,9 @@ export function isSettingError(message: string | undefined): boolean {
   return message?.startsWith(prefix) === true;
 }
 
-/** Takes a mistake that 0.2.0 has ignored, and that therefore stops nothing. */
+/**
+ * Receives a validation error that 0.2.0 has ignored. Deployments may have such a setting, so it causes only a warning.
+ */
 export type Warn = (problem: string) => void;
 
 export function warnOfUnknown(table: object, known: readonly string[], path: string, warn: Warn | undefined): void {

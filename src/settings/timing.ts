@@ -1,4 +1,10 @@
-/** The timing of a group: a built-in profile, or a table of `RAFT_TIMINGS`. */
+/**
+ * The timing of a group: a built-in profile, or a table of `RAFT_TIMINGS`.
+ *
+ * Nodes on several continents need much longer heartbeats and timeouts than nodes on one laptop. `RAFT_PROFILE` selects
+ * one set of them, and `readTiming` validates it for the Worker and the nodes. A timing also says when an idle group
+ * becomes quiescent, which means that it stops its heartbeats so that its objects can leave memory.
+ */
 
 import { isObject } from "../protocol/json.ts";
 import { settingError, type Warn, warnOfUnknown } from "./setting-error.ts";
@@ -83,7 +89,10 @@ export const defaultProfile = "world";
 /** The upper limit of election timeouts, in milliseconds. */
 export const maxElectionMs = 600_000;
 
-/** Does not check the timing, because `readTiming` does. */
+/**
+ * Whether the active timing turns on this option of the Worker's routing. It does not validate the timing, because
+ * `readTiming` does.
+ */
 export function routesWith(env: TimingVariables, name: "quorumReads" | "repeatWrites"): boolean {
   const table = activeTable(env);
   return isObject(table) && (table[name] ?? builtIn(table["extends"])?.[name]) === true;
@@ -111,7 +120,7 @@ const timingFields = {
   maxClockDriftMs: "duration",
 } satisfies Record<keyof Timing, "flag" | "duration">;
 
-/** The active timing. Throws an `Error` that names the mistake. */
+/** The active timing. Throws an `Error` that says what is invalid. */
 export function readTiming(env: TimingVariables, warn?: Warn): Timing {
   const { RAFT_PROFILE: profile = defaultProfile, RAFT_TIMINGS: tables = {} } = env;
   if (!isObject(tables)) throw settingError("RAFT_TIMINGS must be a table of profiles by name");

@@ -1,6 +1,9 @@
 /** The oldest tools and settings with which replicated classes run, for the library's errors and for `raftctl add`. */
 
-/** Their runtimes are the first that give a local object the name of its id (2026-03-26). */
+/**
+ * The oldest versions of Wrangler and of Cloudflare's vitest pool. Their runtimes are the first in which a local object
+ * knows the name of its id (2026-03-26).
+ */
 export const oldestForClasses = { wrangler: "4.79.0", pool: "0.14.0" };
 
 /** From `withFlag` on, `nodejs_compat` includes `process.getBuiltinModule`. From `byDefault` on, a Worker needs no flag. */

@@ -1,9 +1,12 @@
-/** The content type of a key of `KvNamespace` that expires. */
-
 /**
- * The expiration of a key, as a parameter of the default content type. The store has it only in the key's lease, and a list
- * would need a request for each lease.
+ * The content type of a key of `KvNamespace` that expires.
+ *
+ * `KvNamespace` imitates Workers KV, whose `list` returns the expiration of each key. The store has that time only in
+ * the key's lease, so a list would need a request for each lease. The time is therefore also written into the key's
+ * content type, as a parameter of the default type.
  */
+
+/** The number is in seconds since 1970. */
 const expiring = /^application\/octet-stream; expires=(\d{1,12})$/;
 
 export function expiringType(expiration: number | undefined): string {

@@ -1,7 +1,15 @@
-/** Finds the first mistake in a text that is not JSON, for the message to its author. */
+/**
+ * Finds the first syntax error in a text that is not valid JSON, for the message to its author.
+ *
+ * The API calls this only after `JSON.parse` has failed. The scanner reads the text again, and names the line, the
+ * column and the likely cause, such as a trailing comma, a comment or curly quotes.
+ */
 
 const space = /[ \t\r\n]*/y;
-/** A pattern with alternatives for a whole string would need a stack as long as the string. */
+/**
+ * The characters of a string that need no escape. One pattern with alternatives for a whole string would need a stack
+ * as long as the string.
+ */
 const plainCharacters = /[ !#-[\]-\uffff]*/y;
 const escapes = /(?:\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})[ !#-[\]-\uffff]{0,16}){1,256}/y;
 const scalar = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y;
@@ -12,7 +20,7 @@ const otherQuotes = "'`\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb";
 
 type Expected = "value" | "first value" | "name" | "first name" | "colon" | "comma";
 
-/** A sentence with the position and the cause. */
+/** Returns a message with the position and the cause. */
 export function describeJsonError(text: string): string {
   const { at, cause } = new JsonScanner(text).firstError();
   const { line, start } = lineAt(text, at);
@@ -32,7 +40,7 @@ export function lineAt(text: string, offset: number): { readonly line: number; r
   return { line, start };
 }
 
-/** Returns the offset of the first mistake, or the length of a text that ends early. */
+/** Returns the offset of the first syntax error, or the length of a text that ends early. */
 export function jsonErrorOffset(text: string): number {
   return new JsonScanner(text).firstError().at;
 }
@@ -58,7 +66,7 @@ class JsonScanner {
   }
 
   private causeAtEnd(): string {
-    // The parser has other limits than the syntax.
+    // If the whole text is valid, `JSON.parse` has failed at a limit of its own.
     return this.expected === "comma" && this.open.length === 0 ? "it is nested too deeply" : "the text ends early";
   }
 
@@ -103,7 +111,7 @@ class JsonScanner {
     return this.pass("comma");
   }
 
-  /** Reads a string, up to its first mistake. */
+  /** Reads a string, up to its first error. */
   private string(then: Expected): string | undefined {
     this.at += 1;
     do this.take(plainCharacters);

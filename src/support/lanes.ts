@@ -1,12 +1,21 @@
-/** Runs the many calls of one request side by side, as far as the isolate has memory for them. */
+/**
+ * Runs the many calls of one request side by side, as far as the isolate has memory for them.
+ *
+ * A request such as a list of all groups makes a call for each of thousands of items. One at a time would be slow, and
+ * all at once could exhaust the isolate's memory. A lane works through the items one after another. `mapInLanes` begins
+ * with one lane, and adds more while the pool `reports` of the `MemoryBudget` has space.
+ */
 
 import { isolate } from "./memory.ts";
 
-/** Two open calls. */
+/** The memory of one lane, which is that of two open calls. */
 const laneBytes = 16 * 1024;
-/** The rest is for reports, which can't do with less. */
+/**
+ * No lane is added once this share of the pool is used. The rest is for the reports on groups, which can't do with
+ * less.
+ */
 const maxLoad = 0.25;
-/** The platform can end a request without running its `finally`. */
+/** How long the lanes count at most, because the platform can end a request without running its `finally`. */
 const maxReservedMs = 60_000;
 
 interface LaneOptions {
@@ -16,8 +25,8 @@ interface LaneOptions {
 }
 
 /**
- * Returns the results in the order of the items. The request's own slot covers one item at a time, so nothing waits for memory.
- * After an error no further item begins.
+ * Returns the results in the order of the items. The first lane is covered by the memory that every open request has,
+ * so nothing waits for memory. After an error no further item begins.
  */
 export async function mapInLanes<Item, Result>(
   items: readonly Item[],

@@ -1,4 +1,12 @@
-/** Declares the pools that divide an isolate's budget of memory. docs/internals/memory.md explains the rules. */
+/**
+ * Declares the pools that divide an isolate's budget of memory.
+ *
+ * The Worker and any number of nodes can run in one isolate, and the platform resets them all if they exceed its
+ * memory. So work that needs much memory first takes a share, which is a reserved number of bytes, from the pool for
+ * its kind (`MemoryBudget`). With separate pools, one kind of work can't take the memory of all others. A pool's policy
+ * says what happens when it is full: new work waits, it is refused, or the owners shrink what they keep.
+ * docs/internals/memory.md explains the rules.
+ */
 
 /** An isolate has 128 MB. The rest is for code, garbage, and the fixed part of each node. */
 export const budgetMiB = 80;
@@ -29,7 +37,7 @@ const rules = {
   bodies: { policy: "wait", rank: 3, floorMiB: 1, capMiB: 40 },
   /** The same for short bodies, which must not wait behind long ones. */
   shortBodies: { policy: "wait", rank: 4, floorMiB: 1, capMiB: 16, maxWaiting: 1000 },
-  /** The same for imports, restores and backups, which take too long to wait behind. */
+  /** The same for imports, restores and backups. They take so long that other bodies must not wait behind them. */
   imports: { policy: "wait", rank: 5, floorMiB: 0, capMiB: 24 },
   /** The same for requests that wait for a lock or an election, which can take any time. */
   waiters: { policy: "wait", rank: 5, floorMiB: 0.5, capMiB: 24 },
@@ -39,7 +47,10 @@ const rules = {
   comparisons: { policy: "wait", rank: 6, floorMiB: 0, capMiB: 12 },
   /** The reports of all groups, until the client has the health or the metrics of the deployment. */
   surveys: { policy: "wait", rank: 6, floorMiB: 0, capMiB: 24 },
-  /** The records of etcd's users that requests are changing. The low cap makes competing changes take turns. */
+  /**
+   * The records of etcd's users that requests are changing. The cap is low, so that competing changes run one at a
+   * time.
+   */
   edits: { policy: "wait", rank: 6, floorMiB: 0, capMiB: 8 },
   /** Single values that a request has read and will write again. */
   values: { policy: "wait", rank: 6, floorMiB: 0, capMiB: 24 },
@@ -66,7 +77,10 @@ const rules = {
   calls: { policy: "refuse", floorMiB: 0.5, capMiB: 32 },
   /** The same for short ones, which long ones must not crowd out. */
   shortCalls: { policy: "refuse", floorMiB: 2, capMiB: 24 },
-  /** The same for those that replicated methods have deferred. No caller can retry them, so other pools have no say. */
+  /**
+   * The same for the calls that replicated methods have deferred. No caller can retry those, so the floor equals the
+   * cap, and other pools can't crowd them out.
+   */
   leftCalls: { policy: "refuse", floorMiB: 40, capMiB: 40 },
   /** Results of wrapped classes that are too large for a row, until their callers collect them. */
   largeResults: { policy: "refuse", floorMiB: 0, capMiB: 40 },
@@ -109,5 +123,8 @@ export type MemoryUse = keyof typeof rules;
 
 export const poolRules: Readonly<Record<MemoryUse, PoolRule>> = rules;
 
-/** The floor of the slots of open requests, and of those of open watches. Both refuse. */
+/**
+ * Open requests and open watches are counted apart from the pools (`Slots`). Each of the two has this floor, and
+ * refuses new work when it is full.
+ */
 export const slotFloorMiB = 8;

@@ -1,11 +1,17 @@
 /**
  * The budget of memory that the Worker and all nodes of an isolate share.
  *
+ * An isolate has 128 MB, and the platform resets it with all its requests and objects if they exceed that. JavaScript
+ * can't ask how much is in use. So code estimates what a piece of work will take, and first reserves a share of that
+ * size. Each share belongs to the pool of its use, such as `bodies` or `answers` (`memory-pools.ts`). The platform can
+ * end a request without running its cleanup, so a share lapses unless its owner renews it. Most callers only need
+ * `withShare`.
+ *
  * docs/internals/memory.md has the rules, and the large items that are not counted. These small ones are not counted
  * either: the fixed part of a node's WebSockets, the cron trigger's one backup at a time, the descriptions of a class's
- * tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids,
- * the leaders of up to 10,000 groups at 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an
- * unread watch over server-sent events, and the few responses that wait in a stream of etcd's API.
+ * tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids, the leaders of up to 10,000 groups at
+ * 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an unread watch over server-sent events, and
+ * the few responses that wait in a stream of etcd's API.
  */
 
 import { budgetMiB, type MemoryUse, type PoolRule, poolRules } from "./memory-pools.ts";
@@ -16,7 +22,10 @@ const mebibyte = 1024 * 1024;
 
 export const memoryLimitBytes = budgetMiB * mebibyte;
 
-/** What the streams of commands share. One that has it to itself takes the rest from `bodies`, like a batch of its size. */
+/**
+ * The memory that all WebSockets of commands share. A stream that has the pool to itself may need more, and takes the
+ * rest from `bodies`, like a batch of its size.
+ */
 export const maxCommandBytes = poolRules.commands.capMiB * mebibyte;
 
 /** A body or a message up to this size is short, and never waits behind long ones. */
@@ -25,7 +34,10 @@ export const smallBytes = 16 * 1024;
 /** A node has a command in memory this many times: as it arrived, and as a row of the log or a frame. */
 export const commandCopies = 2;
 
-/** The request that a call to a node belongs to. It holds one answer at a time. */
+/**
+ * The request for which a call to a node is made. It keeps the share of the node's answer, one at a time, until its own
+ * response is sent.
+ */
 export interface AnswerHolder {
   /** Releases the share of the former answer, and takes over this one. */
   holdAnswer(share: Share | undefined): void;
@@ -38,13 +50,18 @@ export interface AnswerHolder {
 /** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */
 export const answerCopies = 3;
 
-/** The reports of the most groups that a survey covers. */
+/**
+ * The memory for the reports of all groups in one survey of the deployment's health, if it covers as many as it may.
+ */
 export const maxSurveyBytes = 16 * mebibyte;
 
 /** The interval at which a kept share is renewed, and the time after which it lapses without that. */
 const renewalMs = 500;
 const leaseMs = 5000;
-/** A share that waits checks again after this time for each position in the queue, and loses its own if it stops checking. */
+/**
+ * A waiting share polls for memory, after this time for each position that it has in the queue. If it stops polling for
+ * `waitingLeaseMs`, it loses its queue position.
+ */
 const pollMs = 4;
 const maxPollMs = 250;
 const waitingLeaseMs = 1500;
@@ -96,7 +113,10 @@ export function watchBytesFor(kind: keyof typeof watchBytes, keyBytes: number): 
 /** Watches stay for hours, so they are renewed less often. */
 const slotLeaseMs = { requests: 10_000, watches: 30_000 } as const;
 
-/** A body of any size fits beside slots of this size, and a body of this size beside any slots. */
+/**
+ * For `isCrowdedOut`. A body of any size is accepted while open requests and watches take at most this much, and a body
+ * up to this size is accepted however much they take.
+ */
 const modestBytes = 16 * mebibyte;
 
 export class MemoryBudget {
@@ -186,8 +206,8 @@ export class MemoryBudget {
 }
 
 /**
- * A part of the budget. The platform ends requests and objects without running their `finally`, so each share lapses unless
- * its owner renews it. One that lapses by mistake counts again at its next renewal.
+ * A part of the budget. The platform ends requests and objects without running their `finally`, so each share lapses
+ * unless its owner renews it. One that has lapsed although its owner still runs counts again at its next renewal.
  */
 export class Share {
   readonly use: MemoryUse;
@@ -318,7 +338,7 @@ export class Share {
     return this.pool.waiting.some((share) => share !== this);
   }
 
-  /** Whether no other share of this use has held memory for longer. */
+  /** Whether no other share of this use has had memory for longer. */
   get isOldest(): boolean {
     return this.pool.holders.values().next().value === this;
   }
@@ -340,7 +360,8 @@ export class Share {
   /** For `MemoryBudget` only. */
   lapseBy(nowMs: number): void {
     if (nowMs < this.untilMs) return;
-    // After a long turn or a jump of the clock all shares are overdue at once, and so are the timers that renew them.
+    // After a long computation or a jump of the clock, all shares are overdue at once, and so are the timers that renew
+    // them.
     if (this.keeper !== null && nowMs - (this.overdueAtMs ??= nowMs) < renewalMs) return;
     this.stopWaiting();
     this.count(0);

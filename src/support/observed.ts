@@ -1,8 +1,10 @@
 /**
  * The behaviour of the runtime that this library uses although the platform does not document it.
  *
- * Cloudflare updates the runtime under running Workers. So each use here may only buy speed or a length, and says what a change would cost.
- * `test/workerd/observed.test.ts` tests each, and `raftctl check` probes them in a deployment.
+ * Cloudflare updates the runtime under running Workers, so any of this can change without notice. It is therefore
+ * collected here, and correctness must never depend on it. Each use may only gain speed or the length of a stream, and
+ * its comment says what a change would cost. `test/workerd/observed.test.ts` tests each, and `raftctl check` probes
+ * them in a deployment.
  */
 
 import { settlesAtOnce } from "./time.ts";
@@ -11,15 +13,18 @@ export type ObjectEvents = Pick<DurableObjectState, "blockConcurrencyWhile"> & {
   readonly storage: Pick<DurableObjectStorage, "sync">;
 };
 
-/** The methods of replicated classes run with other timers. */
+/** The platform's own function, because the methods of replicated classes run with a replaced `setTimeout`. */
 const platformTimeout = setTimeout;
 
 /**
  * Resolves in a later event of this object, and so after all microtasks, however many they become.
  *
- * Only a timer is specified to do that, but it is the last choice. On Cloudflare's network the clock never passes the earliest
- * pending timer, and a new timer counts from that clock (workerd, `IoContext::now`). So a chain of timers stops the clock.
- * Each call checks that the faster waits have not ended within the event. If the first one does, each call waits for a commit.
+ * Only a timer is specified to do that, but it is the last choice. On Cloudflare's network the clock never passes the
+ * earliest pending timer, and a new timer counts from that clock (workerd, `IoContext::now`). So a chain of timers
+ * stops the clock.
+ *
+ * An empty `blockConcurrencyWhile` is tried first, and then `storage.sync()`. Each call checks whether the wait has
+ * really taken another event. If the first of the two ever stops doing so, each call will wait for a commit.
  */
 export async function nextEvent(ctx: ObjectEvents): Promise<void> {
   if (await blockEndsLater(ctx)) return;
@@ -42,8 +47,9 @@ async function endsLater(wait: Promise<unknown>, microtasks?: number): Promise<b
 }
 
 /**
- * Whether this is the context that the platform gives to a Worker, and never to a Durable Object. If the runtime renames the class,
- * no caller counts as a Worker, and all calls travel alone.
+ * Whether this is the context that the platform gives to a Worker, and never to a Durable Object. Only the calls of
+ * Workers are bundled into shared requests to the leader. If the runtime renames the class, no caller counts as a
+ * Worker, and each call needs a request of its own.
  */
 export function isWorkerContext(context: unknown): boolean {
   return Object.prototype.toString.call(context) === "[object ExecutionContext]";
@@ -85,14 +91,16 @@ export const limitsCloseReasons =
 /** An object, so that tests and simulators can replace its members. */
 export const callContext = {
   /**
-   * Whether code that awaits a promise continues in its own request when another request resolves the promise. Cloudflare's vitest
-   * plugin turns that off, and so do compatibility dates before 2024-10-14. All calls then travel alone.
+   * Whether code that awaits a promise continues in its own request when another request resolves the promise.
+   * Cloudflare's vitest plugin turns that off, and so do compatibility dates before 2024-10-14. The calls of different
+   * requests then can't be bundled.
    */
   resumesInOwnRequest: runtime.Cloudflare?.compatibilityFlags?.["handle_cross_request_promise_resolution"] !== false,
 
   /**
-   * Returns a test whether later code runs in the same request or object as the present code. The state of a WebSocket throws in
-   * any other (workerd, 2026-12). If that changes, all callers of an isolate take turns in their search for a lost leader.
+   * Returns a test whether later code runs in the same request or object as the present code. It uses a WebSocket,
+   * whose state throws in any other (workerd, 2026-12). If that changes, all callers of an isolate search for a lost
+   * leader one at a time.
    */
   remember(): () => boolean {
     const socket = "WebSocketPair" in globalThis ? new WebSocketPair()[0] : undefined;

@@ -1,4 +1,11 @@
-/** Estimates the memory of the arguments of a call. */
+/**
+ * Estimates the memory of the arguments of a call.
+ *
+ * A call over RPC, through the binding or to a replicated object, brings JavaScript values instead of a body with a
+ * length. Their memory can be far more than their encoded length, for example in a list of empty objects. So `measure`
+ * walks through an argument, and estimates both. Its callers reserve that memory or refuse the call. The walk stops at
+ * the limits in `maxArgument`, so a huge argument can't block the isolate.
+ */
 
 /** An object, or a member of one, without its content. */
 const valueBytes = 16;
@@ -7,7 +14,10 @@ export const objectBytes = 64;
 /** The same for a text or an array of bytes, which each become such an array. */
 const arrayBytes = 100;
 
-/** V8 gives an object with a field such as "1000" a list of that length, if RPC builds it. With larger numbers it uses a table. */
+/**
+ * If RPC builds an object with a numeric name such as "1000", V8 allocates a list of that length for it. It uses a hash
+ * table instead if the numbers are larger than these.
+ */
 const numbered = { bytesEach: 12, maxFirst: 1024, maxLast: 5000 } as const;
 
 /** What an object takes for the least and the greatest number among its names. */
@@ -15,7 +25,7 @@ export function numberedListBytes(first: number, last: number): number {
   return first <= numbered.maxFirst ? numbered.bytesEach * Math.min(last, numbered.maxLast) : 0;
 }
 
-/** More than any command has. RPC sends at most 32 MiB. */
+/** The limits of one argument, which are more than any valid command has. RPC sends at most 32 MiB. */
 export const maxArgument = { bytes: 40 * 1024 * 1024, values: 1_000_000, levels: 1000 } as const;
 
 export interface Size {

@@ -1,8 +1,12 @@
 /**
  * Counts the memory of work that is open by the thousand, such as requests and watches.
  *
- * A Durable Object has 10,000 timers, and each open request or watch needs several. If the app runs inside one object, a
- * few thousand can use them up, and further ones get 500 instead of 429.
+ * Each open request or watch takes some kilobytes, too little for a share of its own in the `MemoryBudget`, but
+ * thousands of them fill an isolate. So each gets a slot, which is granted or refused at once. The platform can end a
+ * request without running its cleanup, so a timer renews the slot, and it lapses without that.
+ *
+ * A Durable Object has 10,000 timers, and each open request or watch needs several. If the app runs inside one object,
+ * a few thousand can use them up, and further ones get 500 instead of 429.
  */
 
 import { slotFloorMiB } from "./memory-pools.ts";

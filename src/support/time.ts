@@ -4,7 +4,10 @@ export function pause(durationMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, durationMs));
 }
 
-/** Whether a promise settles without another event. One of the runtime takes a few microtasks for that. */
+/**
+ * Whether a promise settles without another event. It waits for some microtasks, because a promise of the runtime takes
+ * a few even then.
+ */
 export async function settlesAtOnce(promise: Promise<unknown>, microtasks = 64): Promise<boolean> {
   const state = { isSettled: false };
   const settle = (): boolean => (state.isSettled = true);
@@ -106,7 +109,7 @@ export class Backoff {
   }
 }
 
-/** So many characters or bytes are worked on before other events get a turn. */
+/** So many characters or bytes are worked on before other events may run. */
 const breakAfter = 64 * 1024;
 
 /** Decides when a long computation has to pause, so that other requests of this isolate come between its parts. */
