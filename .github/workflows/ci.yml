@@ -41,7 +41,7 @@ jobs:
           node-version: 24
       - run: npm ci
       - run: npm run reference -- --check
-      - run: npm run site -- --base /durable-raft/
+      - run: npm run site -- --base /durable-raft/ --browser
 
   # Cloudflare updates its runtime several times a week, whatever the lockfile says.
   canary:

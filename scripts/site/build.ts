@@ -8,14 +8,21 @@ import { stopBundler } from "../../src/local/bundle.ts";
 import { projectPath } from "../lib/deployment.ts";
 import { bundleLab } from "../lib/lab.ts";
 import { findBrokenLinks } from "./broken-links.ts";
+import { definedNames } from "./defined-names.ts";
+import { checkInBrowser } from "./in-browser.ts";
 import { homePageOf, sidebarOf } from "./navigation.ts";
 import { collectPages } from "./pages.ts";
 
-const usage = `npm run site -- [--base PATH]
-  --base  the path at which the site will be served, such as /durable-raft/; default /`;
+const usage = `npm run site -- [--base PATH] [--browser]
+  --base     the path at which the site will be served, such as /durable-raft/; default /
+  --browser  also checks in Chromium that code fits a desktop, and that a search finds each error code and setting`;
 
 const { values } = parseArgs({
-  options: { base: { type: "string", default: "/" }, help: { type: "boolean", default: false } },
+  options: {
+    base: { type: "string", default: "/" },
+    browser: { type: "boolean", default: false },
+    help: { type: "boolean", default: false },
+  },
 });
 const dist = join(import.meta.dirname, "dist");
 if (values.help) console.log(usage);
@@ -24,7 +31,9 @@ else process.exitCode = await build(posix.join("/", values.base, "/"));
 async function build(base: string): Promise<number> {
   rmSync(dist, { recursive: true, force: true });
   await writeSources();
-  writeFileSync(join(dist, "settings.json"), JSON.stringify({ base, sidebar: sidebarOf(projectPath) }));
+  const names = definedNames(projectPath);
+  const settings = { base, sidebar: sidebarOf(projectPath), definedNames: [...names] };
+  writeFileSync(join(dist, "settings.json"), JSON.stringify(settings));
   const vitepress = join(import.meta.dirname, "node_modules/vitepress/bin/vitepress.js");
   const { status } = spawnSync(process.execPath, [vitepress, "build", import.meta.dirname], { stdio: "inherit" });
   if (status !== 0) return 1;
@@ -34,14 +43,20 @@ async function build(base: string): Promise<number> {
   console.log(
     `The site for ${base} is in ${relative(projectPath, join(dist, "html"))}. Broken links: ${broken.length}.`,
   );
-  return broken.length === 0 ? 0 : 1;
+  if (broken.length > 0) return 1;
+  if (!values.browser) return 0;
+
+  const { summary, faults } = await checkInBrowser(join(dist, "html"), base, names);
+  for (const line of faults) console.log(`✗ ${line}`);
+  console.log(summary);
+  return faults.length === 0 ? 0 : 1;
 }
 
 async function writeSources(): Promise<void> {
   const read = (path: string): string => readFileSync(join(projectPath, path), "utf8");
   const { description } = JSON.parse(read("package.json")) as { readonly description: string };
   const files = collectPages(projectPath);
-  files.set("index.md", homePageOf(String(files.get("index.md")), description));
+  files.set("index.md", homePageOf(String(files.get("index.md")), description, read("README.md")));
   files.set("public/icon.svg", read("src/console/icon.svg"));
   files.set("public/lab.html", await bundleLab());
   await stopBundler();

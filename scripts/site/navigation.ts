@@ -14,8 +14,8 @@ export interface Section {
 /** The first list or table of the index holds the paths on which a reader starts. */
 const startingPaths = /^(?:-|\d\.|\|) .*(?:\n.+)*/m;
 
-/** Puts the project's name and description in place of the index's title, and marks the starting paths for their style. */
-export function homePageOf(index: string, description: string): string {
+/** Puts the project's name, its description and the README's first code in place of the index's title, and marks the starting paths. */
+export function homePageOf(index: string, description: string, readme: string): string {
   const hero = {
     name: "durable-raft",
     tagline: description,
@@ -26,8 +26,10 @@ export function homePageOf(index: string, description: string): string {
       { theme: "alt", text: "Open the laboratory", link: "/lab.html", target: "_self" },
     ],
   };
+  const code = /^```[^]*?^```$/m.exec(readme)?.[0];
+  if (code === undefined) throw new Error("The README has no code for the home page.");
   const body = index.replace(/^# .*\n/, "").replace(startingPaths, '<div class="paths">\n\n$&\n\n</div>');
-  return `---\nlayout: home\nhero: ${JSON.stringify(hero)}\n---\n${body}`;
+  return `---\nlayout: home\nhero: ${JSON.stringify(hero)}\n---\n\n${code}\n${body}`;
 }
 
 /** Each heading of the index is a section. A page stands under its own title, in the first section that links to it. */

@@ -1,12 +1,14 @@
 /** Tests how the manual becomes the pages of the site, and the check of the built site's links. */
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { findBrokenLinks } from "../../scripts/site/broken-links.ts";
-import { sidebarOf } from "../../scripts/site/navigation.ts";
+import { definedNames } from "../../scripts/site/defined-names.ts";
+import { homePageOf, sidebarOf } from "../../scripts/site/navigation.ts";
 import { collectPages } from "../../scripts/site/pages.ts";
+import { projectPath } from "../support/source-tree.ts";
 
 function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-site-"));
@@ -53,6 +55,32 @@ test("the sidebar has each page once, under its own title, and the starting path
     ["Internals", { text: "Inside", link: "/internals/index.md" }],
     ["The project", { text: "Name", link: "/project/index.md" }],
   ]);
+});
+
+test("the home page shows the README's first code above the starting paths", () => {
+  const home = homePageOf(
+    "# Manual\n\n1. [go](a.md)\n",
+    "",
+    "# Name\n\n```ts\nfirst($&);\n```\n\n```sh\nsecond\n```\n",
+  );
+  expect(home).toContain('---\n\n```ts\nfirst($&);\n```\n\n<div class="paths">');
+  expect(home).not.toContain("second");
+});
+
+test("the search knows the section that defines each error code, each setting and each field of a setting", () => {
+  const names = definedNames(projectPath);
+  expect(Object.fromEntries(names)).toMatchObject({
+    no_leader: "reference/errors.html#capacity-and-availability",
+    invalid_group: "reference/errors.html#invalid-requests",
+    unreachable: "reference/client.html#clientcode",
+    RAFT_FORMAT: "reference/configuration.html#variables",
+    RAFT_LOG: "reference/configuration.html#raft_log",
+    keepRevisions: "reference/configuration.html#raft_history",
+    "RAFT_JWT.role": "reference/configuration.html#raft_jwt",
+  });
+  expect(names.has("role")).toBe(false);
+  const settings = readFileSync(join(projectPath, "docs/reference/configuration.md"), "utf8").match(/\bRAFT_[A-Z_]+/g);
+  expect(settings?.filter((name) => !names.has(name))).toEqual([]);
 });
 
 test("the check reports a missing page, image or heading, and a link that ignores the base path", () => {

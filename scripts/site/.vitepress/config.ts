@@ -2,7 +2,7 @@
 
 import { slug } from "github-slugger";
 import { defineConfig, type MarkdownRenderer } from "vitepress";
-import { base, sidebar } from "../dist/settings.json";
+import { base, definedNames, sidebar } from "../dist/settings.json";
 
 export default defineConfig({
   title: "durable-raft",
@@ -32,11 +32,36 @@ export default defineConfig({
     ],
     sidebar,
     outline: [2, 3],
-    search: { provider: "local", options: { detailedView: true } },
+    search: { provider: "local", options: { detailedView: true, miniSearch: definitionsFirst() } },
   },
   // Mermaid and the search index are large, and load only on demand.
   vite: { build: { chunkSizeWarningLimit: 4000, target: "es2022" } },
 });
+
+/**
+ * The search splits `no_leader` into two words, and ranks a section by how often it has them. A reference names each code or
+ * setting once, so it would lose against the pages that discuss it. Therefore the section that defines a name gets the term
+ * `#name` in a field of great weight, and each query also asks for `#` and its whole text.
+ *
+ * VitePress sends the functions of `searchOptions` to the browser as text, so they can't use anything outside of themselves.
+ */
+function definitionsFirst() {
+  const defines = (id: string): string =>
+    definedNames.flatMap(([name, address]) => (base + address === id ? [`#${name}`] : [])).join(" ");
+  return {
+    options: {
+      fields: ["title", "titles", "text", "defines"],
+      extractField: (section, field) => (field === "defines" ? defines(section.id) : section[field]),
+      tokenize: (text, field) => text.split(field === "defines" ? " " : /[\n\r\p{Z}\p{P}]+/u),
+    },
+    searchOptions: {
+      tokenize: (query) => [...query.split(/[\n\r\p{Z}\p{P}]+/u), `#${query.trim()}`],
+      prefix: (term) => !term.startsWith("#"),
+      fuzzy: (term) => !term.startsWith("#") && 0.2,
+      boost: { title: 4, text: 2, titles: 1, defines: 1000 },
+    },
+  };
+}
 
 /** Vue would evaluate double braces in a span of code. */
 function literalCode({ renderer, utils }: MarkdownRenderer): void {
