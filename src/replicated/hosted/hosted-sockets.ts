@@ -15,8 +15,8 @@ import { GatedSocket } from "../sandbox/gated-socket.ts";
 import { runAs } from "../sandbox/late-code.ts";
 import { sizeOf, SocketInbox } from "../sandbox/socket-inbox.ts";
 import type { Life } from "../wrapped/life.ts";
-import { ClientEnds } from "../hosted/client-ends.ts";
-import { losesLead, regainLead } from "../hosted/lead-watch.ts";
+import { ClientEnds } from "./client-ends.ts";
+import { losesLead, regainLead } from "./lead-watch.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
 export interface SocketHost {
