@@ -446,7 +446,7 @@ export interface NodeStatus {
   };
   /** Present for some time after this node has failed at an entry that it still has to apply. */
   readonly failed?: FailedEntry;
-  /** The entries that this node skips, as long as they are in its log. Missing: none. */
+  /** The entries that this node skips: those in its log, and up to 32 older ones. Missing: none. */
   readonly skipped?: readonly SkippedEntries[];
   /** Missing if this node has never seen states differ. */
   readonly divergence?: Divergence;

@@ -1,5 +1,5 @@
 /**
- * Random numbers that follow from a seed, so that each node draws the same.
+ * Random numbers that follow from a seed.
  *
  * While a replicated method runs, `Math.random` and the random functions of `crypto` draw from a `Chance`
  * (`deterministic-globals.ts`). A class can use the results as secrets, so the generator is a cipher.

@@ -58,9 +58,9 @@ export interface TokenChange {
   readonly groups?: readonly string[] | undefined;
   /** The key prefixes that the token may use, or `"all"`. */
   readonly prefixes?: readonly string[] | "all" | undefined;
-  /** A duration such as `30d`, or `never`. */
+  /** A duration such as `30d`. */
   readonly ttl?: string | undefined;
-  /** A time in RFC 3339, in place of `ttl`. */
+  /** A time in RFC 3339 or `never`, in place of `ttl`. */
   readonly expires_at?: string | null | undefined;
   /** 0 removes a limit. */
   readonly quotas?: { readonly [Name in keyof Quotas]?: number | null | undefined } | undefined;
