@@ -373,8 +373,9 @@ export class FrameValidator {
   private checkMessages({ from, messages }: Frame): void {
     const { term } = this.host.view();
     const validationError = messages.map((message) => messageError(message, term)).find((found) => found !== null);
-    if (validationError !== undefined)
+    if (validationError !== undefined) {
       throw refused({ code: "bad_request", message: `${from} sent ${validationError}` });
+    }
   }
 
   private considerGroup(otherId: string, peer: NodeId): void {
