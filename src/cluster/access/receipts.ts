@@ -2,7 +2,7 @@
  * Decides what the stored receipts of an idempotency key mean for a caller.
  *
  * A receipt is the stored result of a client's transaction (see `receipt-keys.ts`). Before the client runs a
- * transaction, the route for receipts reads those with the same idempotency key, and `ReceiptMatcher` judges each one.
+ * transaction, the route for receipts reads those with the same idempotency key, and `ReceiptMatcher` checks each one.
  * It is either the caller's own first attempt, or unrelated, because another tenant has chosen the same key.
  *
  * The prefixes alone don't always tell. A token that has replaced a narrower one looks like a tenant whose prefixes
