@@ -49,7 +49,10 @@ export function jsonOf(bytes: Uint8Array, field: string, encodingField: string):
   return { [field]: fromBytes(bytes, "base64"), [encodingField]: "base64" };
 }
 
-/** The fields of a value in a dump. With escapes, the text of a large one could exceed the longest line of an import. */
+/**
+ * The JSON fields of a value in a file that `import` or `restore` will read. A large value is written in base64 even if
+ * it is text, because with escapes its line could exceed the longest that an import accepts.
+ */
 export function dumpedValue(value: Uint8Array): Record<string, string> {
   if (value.length <= maxValueBytes) return jsonOf(value, "value", "encoding");
   return { value: fromBytes(value, "base64"), encoding: "base64" };

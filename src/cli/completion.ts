@@ -9,12 +9,12 @@ export interface Candidate {
   readonly description: string;
 }
 
-/** Shells would have to quote other keys. */
+/** Only keys of this form are offered, because a shell would need quotes around the others. */
 const plainKey = /^[\p{L}\p{N}_./@%+,:=-]+$/u;
 const maxKeys = 100;
 const keyArguments = new Set(["key", "prefix"]);
 
-/** @param words those behind `raftctl`; the last one is not complete, and may be empty */
+/** @param words the words after `raftctl`. The last one is the word to complete, and may be empty */
 export async function complete(program: Command, words: readonly string[]): Promise<Candidate[]> {
   const last = words.at(-1) ?? "";
   let command = program;

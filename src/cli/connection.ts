@@ -1,10 +1,11 @@
 /**
  * Connects a command to its server, and explains why a connection fails.
  *
- * Each command of raftctl gets a `Connection`. The server at its address may be durable-raft, a real etcd, or something
- * else, such as a proxy's sign-in page. `run` gives the command a `Store` for either of the first two, and `administer`
- * gives it the routes that only durable-raft has. All requests pass through `fetch` here, which notes what kind of
- * server has responded, so that an error can name the cause.
+ * A command of raftctl gets its `Connection` from `contextOf`. The server at its address may be durable-raft, a real
+ * etcd, or something else, such as a proxy's sign-in page. `run` gives the command a `Store` for either of the first
+ * two, and `administer` gives it the routes that only durable-raft has. Requests for durable-raft's API, apart from
+ * watches, pass through `fetch` here, which notes what kind of server has responded, so that an error can name the
+ * cause.
  */
 
 import { setMaxListeners } from "node:events";
@@ -219,7 +220,8 @@ export class Connection {
     const isUnanswered = !this.isOurs && ["unreachable", "unexpected_response", "timeout"].includes(error.code);
     const cause = isUnanswered ? networkFailure(url, error) : undefined;
     if (cause !== undefined) return new RaftError(error.code, cause, error);
-    // The user of a command writes no headers and no parameters.
+    // The server's messages name the headers and parameters of the HTTP API. The user of a command writes neither, so
+    // they are put in terms of raftctl.
     if (!error.message.includes("header Authorization")) return withOptions(error);
     const isGiven = this.settings.token !== undefined;
     return new RaftError(
@@ -272,7 +274,10 @@ function withHeaders(init: RequestInit, headers: HeaderList): RequestInit {
   return { ...init, headers: { ...Object.fromEntries(new Headers(init.headers)), ...headers } };
 }
 
-/** No call of raftctl asks for the raw value of a key, which could be HTML. */
+/**
+ * Whether the response is a web page, and so not from the API. The API returns HTML only as the raw value of a key, and
+ * raftctl never asks for a raw value.
+ */
 function isPage(response: Response): boolean {
   return response.headers.get("content-type")?.startsWith("text/html") === true;
 }

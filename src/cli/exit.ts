@@ -70,7 +70,8 @@ const denied = new Set(["unauthorized", "forbidden", "no_token_configured"]);
  * errors end up in logs.
  */
 export function withoutValue(word: string): string {
-  // The space before a token may be missing. A short rest is a misspelling, as in `--tokens`.
+  // In `--tokenSECRET` the user has forgotten a space, so the rest is hidden. A rest of one or two characters, as in
+  // `--tokens`, is taken for a misspelling.
   if (/^--token[^=:\s]{3}/.test(word)) return "--token…";
   const isShortForm = /^-[a-z]./is.test(word) && !/^-[a-z-]+=[^=]/.test(word);
   return isShortForm ? `${word.slice(0, 2)}…` : word.replace(/(?<=\S[=:\s]).+/s, "…");

@@ -247,7 +247,7 @@ export class RaftStore implements Store {
 
   async putBack({ keyBytes, value, contentType, metadata, lease }: Entry, deletion: number): Promise<void> {
     try {
-      // The revision that wrote the key may be compacted.
+      // This reads the state just before the deletion, because the revision that wrote the key may be compacted.
       await this.revert(keyBytes, deletion - 1, { ifAbsent: true });
     } catch (error) {
       // If the history is compacted, the entry is written from memory. That is wrong for a key with a TTL, because only
@@ -322,7 +322,8 @@ const pageEntries = 1000;
 function boundsOf({ key, prefix, start, end }: Span): Span {
   if (key !== undefined) {
     const bytes = Buffer.from(key as Uint8Array);
-    // No other key begins with one of the greatest length, and its successor would be too long.
+    // For a key of the greatest length, that next key would be too long. No other key can begin with it, so it is read
+    // as a prefix.
     return bytes.length < maxKeyBytes ? { start: key, end: Buffer.concat([bytes, Uint8Array.of(0)]) } : { prefix: key };
   }
   return {

@@ -1,7 +1,7 @@
 /**
  * Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes.
  *
- * The settings are the address of the server, the token or etcd user, and the group. `contextOf` resolves them for each
+ * The settings are the address of the server, the token or etcd user, and the group. `contextOf` resolves them for a
  * command. `check-options.ts` prints the warnings here, about variables that are empty or that only etcdctl reads.
  */
 
@@ -26,7 +26,7 @@ export interface Settings extends ServerSettings {
   readonly url: string;
 }
 
-/** The file. Each token belongs to one address, and is sent to no other. */
+/** The content of the file that `login` writes. A stored token belongs to one address, and is sent to no other. */
 export interface StoredSettings {
   readonly url?: string;
   readonly servers: Readonly<Record<string, ServerSettings>>;
@@ -50,13 +50,15 @@ export function resolveSettings(
   const own = stored.servers[url] ?? {};
   const token = flags.token ?? given(environment["RAFT_TOKEN"]);
   const group = flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group;
-  // A URL resolves these, and ".." leads to the default group.
+  // The group becomes a segment of each request's path. A URL resolves "." and "..", and ".." would lead to the default
+  // group.
   if (group === "." || group === "..") throw new CliError(`"${group}" is not the name of a group.`, exitCode.usage);
   return {
     url,
     token: token ?? own.token,
     group,
-    // A stored user would sign in, and the token would go unused.
+    // A token from a flag or a variable overrides a stored etcd user. Otherwise that user would sign in, and the token
+    // would go unused.
     user: flags.user ?? (token === undefined ? own.user : undefined),
     etcd: flags.etcd ?? own.etcd,
   };

@@ -1,7 +1,7 @@
 /**
  * The interface of a store, which both durable-raft and etcd implement.
  *
- * The commands of raftctl for keys, leases and locks follow etcdctl, and work with either server. They use only
+ * The commands of raftctl for keys, leases and locks follow etcdctl, and work with either server. For that they use
  * `Store`, at the end of this file. `Connection.run` passes them a `RaftStore` or an `EtcdStore`, depending on the
  * server that responds. The other types are the arguments and results of its methods.
  */
@@ -146,7 +146,7 @@ export interface Store {
   txn<const Given extends Txn>(txn: Given, signal?: AbortSignal): Promise<TypedTxnResult<Given>>;
   /** The maximum number of writes for `writeMany`. */
   readonly maxWrites: number;
-  /** Makes writes in one request. Each of them can fail alone. */
+  /** Makes writes in one request. In durable-raft each of them can fail alone, and in etcd they are one transaction. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
   /** Writes a value above `maxValueBytes`, if `writeMany` can't. Returns false if it has kept an existing key. */
   writeLarge?(record: FileRecord, keepExisting: boolean): Promise<boolean>;

@@ -1,8 +1,8 @@
 /**
  * Checks that a backup restores what was written, and that the cron trigger makes backups.
  *
- * Both functions are steps of `raftctl check` (`run.ts`), and work in its temporary group (`Scratch`). The system
- * group, `_system`, stores the deployment's tokens and its list of groups.
+ * Both are steps of `raftctl check` (`run.ts`). The first works in the temporary group of the check (`Scratch`). The
+ * second reads the system group, `_system`, which stores the deployment's tokens and its list of groups.
  */
 
 import { type Entry, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";

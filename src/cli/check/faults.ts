@@ -16,8 +16,8 @@ export type FaultKind = "transfer" | "follower" | "leader" | "all";
 export const faultsOfRound: readonly FaultKind[] = ["transfer", "follower", "leader", "transfer", "all"];
 
 /**
- * How long the group may accept no write after a fault: two elections with the longest timeout of the timings that this
- * package ships.
+ * How long the group may accept no write after a fault. It allows for two elections with a timeout of 10 s, the
+ * `electionLimitMs` of the profile `world`.
  */
 const maxPauseMs = 20_000;
 

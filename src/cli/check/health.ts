@@ -1,9 +1,9 @@
 /**
  * Checks the health of the application's groups.
  *
- * All other steps of `raftctl check` test a temporary group, the scratch group. That group can be sound while a group
- * of the application has lost its majority. So this step asks the deployment for its findings, the problems that it
- * knows of, and ignores those of scratch groups.
+ * Most steps of `raftctl check` test a temporary group, the scratch group. That group can be sound while a group of the
+ * application has lost its majority. So this step asks the deployment for its findings, the problems that it knows of,
+ * and ignores those of scratch groups.
  */
 
 import { type DeploymentHealth, RaftError } from "../../client/index.ts";
@@ -15,7 +15,7 @@ import { failed, type Outcome, passed, warned } from "./verdict.ts";
 type Findings = DeploymentHealth["findings"];
 
 const timeoutMs = 10_000;
-/** The longest election timeout of a new project. */
+/** The `electionMaxMs` of the profile `world`, which a new project uses. */
 const electionMs = 5000;
 const seeStatus = "`raftctl status --all` names the groups, and says what to do.";
 

@@ -25,7 +25,7 @@ export interface NodeProbe {
   /** Missing before 0.5.0. */
   readonly object_calls_at_once?: number | null;
   readonly timer_fired: boolean;
-  /** Missing: the deployment runs 0.3.0. */
+  /** Whether each undocumented behaviour of the runtime still holds. Missing if the deployment runs 0.3.0. */
   readonly runtime?: Readonly<Record<string, boolean | null>>;
 }
 

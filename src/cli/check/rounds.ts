@@ -4,7 +4,7 @@
  * This is the part of `raftctl check` that tests whether a deployment stays correct while its nodes fail. `run.ts`
  * calls it last, in the temporary group of the check (`Scratch`).
  *
- * In one round, a few clients read, write and compete for a lock (`Workload`), and record each call with its result.
+ * In one round, a few clients read, write and compete for a lock (`Workload`), and record their calls with the results.
  * Meanwhile the leadership is transferred and nodes are restarted (`faultsOfRound`). Afterwards the record must be
  * linearizable, a watch must have reported each write once and in order, and the lock must have had one holder at a
  * time. A check runs one round. With `--minutes` it repeats rounds for that long, which is called a soak.
@@ -37,7 +37,7 @@ const anchorTtlMs = 600_000;
 
 /**
  * Runs rounds one at a time, and adds up their results. Each round uses keys with a prefix of its own, so its history
- * can be checked alone and then dropped. A soak therefore needs no more memory than one round.
+ * can be checked alone and then dropped. A soak therefore keeps only one history in memory at a time.
  */
 export class Rounds {
   /** Each fault of all rounds so far, with the time for which it has interrupted the writes. */

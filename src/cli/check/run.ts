@@ -1,5 +1,5 @@
 /**
- * Runs all steps of a check in a scratch group, and deletes that group whatever happens.
+ * Runs all steps of a check in a scratch group, and deletes that group even after a failure or Ctrl-C.
  *
  * No local test reaches Cloudflare's network, so `raftctl check` gathers evidence from a real deployment. It creates a
  * temporary group there, the scratch group, so that it can write keys and restart nodes without touching the

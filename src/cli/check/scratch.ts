@@ -3,7 +3,7 @@
  *
  * `raftctl check` writes keys and restarts nodes in a real deployment. So that the application's data is not affected,
  * it works in a temporary group with a unique name, and deletes that group and its backups at the end, even after
- * Ctrl-C. Each step of the check gets the `Scratch`, and makes its clients and its waits through it.
+ * Ctrl-C. The steps that call the deployment get the `Scratch`, and make their clients and their waits through it.
  */
 
 import { connect, type Fetch, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
@@ -75,7 +75,10 @@ export class Scratch {
     this.signal.throwIfAborted();
   }
 
-  /** `RaftAdmin` repeats no call, and one failed call does not make a deployment broken. */
+  /**
+   * Makes a call up to `maxAttempts` times. `RaftAdmin` does not retry by itself, and one failed call does not show
+   * that a deployment is broken.
+   */
   async retry<Result>(call: () => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt += 1) {
       try {

@@ -66,7 +66,7 @@ export interface NodeRow {
   readonly role: string;
   readonly region: string | null;
   readonly data_center: string | null;
-  /** The leader's 99th percentile. */
+  /** The 99th percentile of the leader's round trips to this node. */
   readonly from_leader_ms: number | null;
   readonly from_worker_ms: number | null;
   readonly commit_ms: number | null;

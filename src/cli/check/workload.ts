@@ -2,9 +2,9 @@
  * Concurrent clients that record their reads, writes and locks.
  *
  * They run during each round of `raftctl check` (`rounds.ts`), while nodes restart. Three clients use the same two
- * keys, and two compete for one lock. Each call is recorded with its start, its end and its result, so that the round
- * can test the history for linearizability. A call whose outcome is unknown has the `completion` null: it may have
- * taken effect at any later time, or never.
+ * keys, and two compete for one lock. Calls are recorded with their start, their end and their result, so that the
+ * round can test the history for linearizability. Failures that prove nothing, such as a failed read, are left out. A
+ * write whose outcome is unknown has the `completion` null: it may have taken effect at any later time, or never.
  */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";

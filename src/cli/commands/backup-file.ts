@@ -147,7 +147,8 @@ export async function save(
     }
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
-    // The reader of the last stream gets the errors of all.
+    // `pipeline` passes an error of any of its streams on to the last one. The loop below gets it there, so the
+    // callback can be empty.
     const chunks: AsyncIterable<Uint8Array> = path.endsWith(".gz")
       ? pipeline(received(), createGzip(), () => {})
       : received();
@@ -184,7 +185,9 @@ function endOf(tail: string): End {
   throw new RaftError("unreachable", "The connection ended before the backup was complete.");
 }
 
-/** Includes the group in the first line of an export, even after the header of a compressed file. */
+/**
+ * How much of a file is read to find the group that its first line names. It is enough even after the header of gzip.
+ */
 const headBytes = 4096;
 
 interface Scope {
@@ -192,7 +195,7 @@ interface Scope {
   readonly prefix: string;
 }
 
-/** The keys that a backup was made of. Undefined for other dumps. */
+/** Returns the group and the prefix that a backup file was made of. Returns undefined for any other file. */
 export async function scopeOfFile(path: string): Promise<Scope | undefined> {
   const head = await buffer(createReadStream(path, { end: headBytes - 1 }));
   try {
@@ -201,7 +204,7 @@ export async function scopeOfFile(path: string): Promise<Scope | undefined> {
     const [, group, prefix = '""'] = header.exec(new TextDecoder().decode(plain)) ?? [];
     return group === undefined ? undefined : { group, prefix: JSON.parse(prefix) as string };
   } catch {
-    // The server names the damage.
+    // The file is damaged. If it is restored, the server reports what is wrong with it.
     return undefined;
   }
 }

@@ -3,8 +3,8 @@
  *
  * A store that is too large for one group is spread over partitions, groups with names such as `shop._p4.0`. So
  * `--group shop` can mean an ordinary group, the partitions of that name, or both. `named-groups.ts` finds out which,
- * and a backup saves both. With `--all-groups`, the objects of the replicated classes in `RAFT_BACKUP_PLAN` are saved
- * too.
+ * and a backup saves both if both are in use. With `--all-groups`, the objects of the replicated classes in
+ * `RAFT_BACKUP_PLAN` are saved too.
  */
 
 import type { Command } from "commander";
@@ -57,7 +57,7 @@ async function saveUnlessAwaited(context: Context): Promise<void> {
   const status = await connection
     .administer((admin) => admin.status())
     .catch((error: unknown) => {
-      // The backup reports what is wrong.
+      // Without a status the backup is attempted anyway, and its own error reports what is wrong.
       if (error instanceof RaftError) return null;
       throw error;
     });

@@ -15,7 +15,10 @@ interface DevModule {
   develop(flags: object): Promise<void>;
 }
 
-/** Wrangler's own requirement, and the first release of Node 22 with `node:sqlite`. */
+/**
+ * The oldest Node that can run a local cluster. Wrangler needs Node 22, and 22.13 is its first release with
+ * `node:sqlite`.
+ */
 const minNode = "22.13";
 
 export function addDevCommand(program: Command): void {

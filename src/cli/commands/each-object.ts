@@ -3,8 +3,8 @@
  *
  * A deployment can have Durable Objects of replicated classes beside the groups of its store, and a move to a new
  * deployment must take them along. A class is planned if `RAFT_BACKUP_PLAN` lists it. `inGroupsAndObjects` first
- * handles the groups, and then lists the objects of each planned class and runs an `Operation` on each. It also names
- * the classes and objects that it leaves out.
+ * handles the groups, and then lists the objects of each planned class and runs an `Operation` on those that are
+ * neither deleted nor moved to a plain class. It also names the classes that it leaves out.
  */
 
 import type { Command } from "commander";

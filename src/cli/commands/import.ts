@@ -3,8 +3,8 @@
  *
  * The readers in `../files/` convert the file to records, each with a key, a value and its line number. If a file can
  * be read in several ways, as when no column is called `key`, a reader throws an `OpenQuestion`. At a terminal the user
- * answers it, and the file is read again. All records are checked before the first one is written. They are then sent
- * in several requests, so a failure can leave a part of them stored.
+ * answers it, and the file is read again. The whole file is parsed, and the sizes of its keys and values are checked,
+ * before the first write. The records are then sent in several requests, so a failure can leave a part of them stored.
  */
 
 import { type Command, Option } from "commander";
@@ -32,7 +32,7 @@ interface ImportFlags extends FileChoices {
   readonly keepExisting?: boolean;
 }
 
-/** Below the default limits of etcd and nginx. */
+/** The size of one request. It is below the default limits of etcd and nginx. */
 const maxRequestBytes = 1_000_000;
 /**
  * The bytes of JSON that each key adds to a request beside its own data: the field names and numbers of a conditional
@@ -46,8 +46,9 @@ const firstRows = 10;
 const lastRows = 3;
 
 /**
- * The warning for a file with private keys, those below `_raft/`. They show that the file has the state of an
- * application, whose clients may still hold revisions of the source.
+ * The warning for a file with private keys, the store's own records below `_raft/`, such as the results of `once`. Such
+ * a file comes from a store that an application has used. That application's clients may still rely on the revisions of
+ * that store, which an import does not keep.
  */
 const withoutRevisions =
   "An export has no revisions, so fencing tokens, ETags and watch ids of its source are not valid in another group. `raftctl backup` and `raftctl restore` keep them safe.";

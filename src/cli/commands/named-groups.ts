@@ -73,7 +73,7 @@ interface Choice {
   readonly name?: string | undefined;
   /** The value of `--partitions`. */
   readonly count?: number | undefined;
-  /** Deleted partitions still have their backups. */
+  /** Whether to look among deleted groups if no group has the name. Deleted partitions still have their backups. */
   readonly mayBeDeleted?: boolean;
 }
 

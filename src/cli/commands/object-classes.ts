@@ -12,8 +12,8 @@ import { formatCount, plural } from "../terminal/format.ts";
 import type { Output } from "../terminal/output.ts";
 
 /**
- * A Worker can't list the objects of a class. It knows only those that have registered in the bucket, so no count can
- * show the others.
+ * The note below the counts of objects. A Worker can't list the objects of a class. It knows only the objects that have
+ * registered in the bucket, so the counts miss any that have not.
  */
 const uncounted =
   "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.";

@@ -1,10 +1,10 @@
 /**
  * `recover`: restarts groups that have lost their majority, and gives them new nodes.
  *
- * A group that has lost most of its voters for good can never elect a leader again. A recovery makes one surviving node
- * its only member, which can lose committed writes that this node lacks. So the command first makes sure that no
- * majority responds, and then looks for the survivor with the newest log. With `--add` it adds new voters afterwards.
- * It can be repeated after an interruption.
+ * A group that has lost its majority for good can never elect a leader again. A recovery makes one surviving node its
+ * only member, which can lose committed writes that this node lacks. So the command first makes sure that no majority
+ * responds, and then looks for the survivor with the newest log, unless the user has named a node. With `--add` it adds
+ * new voters afterwards. It can be repeated after an interruption.
  */
 
 import type { Command } from "commander";

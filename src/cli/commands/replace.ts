@@ -64,7 +64,10 @@ export function addReplaceCommands(members: Command): void {
     });
 }
 
-/** Voters move first. Each node goes to the region with the fewest voters, unless its move has already begun. */
+/**
+ * Plans the replacement of each node in `region`, the voters first. A new node goes to the region of `to` with the
+ * fewest voters. If an interrupted command has already added it in one of those regions, it stays there.
+ */
 export function movesOutOf(members: readonly Member[], region: string, to: readonly string[]): Move[] {
   const voters = members.filter(({ role }) => role === "voter");
   const taken = voters.map(({ location_hint: hint }) => hint);

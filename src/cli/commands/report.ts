@@ -10,7 +10,7 @@ import { CliError, exitCode } from "../exit.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
 
-/** None of these calls needs a leader. */
+/** The parts of the report, each with the call that fetches it. None of these calls needs a leader. */
 const parts: Readonly<Record<string, (admin: RaftAdmin, timeoutMs: number) => Promise<unknown>>> = {
   worker: async (admin, timeoutMs): Promise<unknown> =>
     await (await admin.request("/v1/deployment/report", { signal: AbortSignal.timeout(timeoutMs) })).json(),
@@ -57,7 +57,7 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
       return [name, { error: code, platform: facts["platform"] }];
     }
   });
-  // The failures have the names of objects, which are users' data.
+  // The failures of the last backup run are left out, because they name objects, and those names are users' data.
   const classes = (await listing)?.classes.map(({ last_run: run, ...one }) => ({
     ...one,
     last_run: run && { ...run, failures: undefined },

@@ -51,6 +51,10 @@ const inputWaitMs = 1000;
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
 const moveHint =
   "Writes of the other deployment after these revisions are missing. If it still runs, close it, run `raftctl backup --all-groups --json` there, and restore again if a written_revision is higher.";
+/**
+ * The warning for a file that goes into another group with `--prefix`. Such a restore does not raise the target's
+ * revision above that of the source, so fencing tokens can fall.
+ */
 const unraisedHint =
   "With --prefix, the target of a file keeps its own revisions, so fencing tokens, ETags and watch ids of the source are not valid there. A restore from the bucket keeps them safe.";
 const renameHint =

@@ -3,7 +3,7 @@
  *
  * `status` has three forms: the nodes of one group, one line for each partition of a partitioned store, and with
  * `--all` one line for each group of the deployment. Tables go to standard output. Findings, the problems that the
- * server reports with advice, go to standard error. `endpoint` has the two subcommands of etcdctl.
+ * server reports with advice, go to standard error. `endpoint` has etcdctl's subcommands `health` and `status`.
  */
 
 import { type Command, Option } from "commander";

@@ -28,7 +28,7 @@ export function splitOperands(
   if (command.length > 0 && !isProgram(program)) {
     const message = `The command ${program} was not found`;
     if (operands.length > 2 || prefix === true || fromKey === true) throw new CliError(`${message}.`, exitCode.usage);
-    // Up to 0.3.0, this word was always a key.
+    // Up to 0.3.0, a word after `--` was always a key, so `watch A -- B` still watches a range if B is not a program.
     warn(`${message}, so this watches the keys from ${operands[0]} to ${program}. For a range, leave out the --.`);
     command = [];
   }

@@ -3,7 +3,8 @@
  *
  * Each candidate has a key in a queue, and the oldest key wins. etcd's API keeps the queue of `job` below `job/`, and
  * durable-raft's HTTP API keeps it below `locks/job/`. If the server is durable-raft, a holder of only one of them
- * would not exclude the clients of the other API. So `EtcdStore` then enters both queues.
+ * would not exclude the clients of the other API. So `EtcdStore` then enters both queues, unless the name or the user's
+ * rights rule that out.
  */
 
 import { RaftError } from "../../client/index.ts";
@@ -23,7 +24,7 @@ const maxTimerMs = 2 ** 31 - 1;
 /** The HTTP API has no lock with a longer name. */
 const maxNameBytes = 256;
 
-/** In durable-raft a name has two queues: that of etcdctl and that of the HTTP API. The holder must be first in both. */
+/** Waits until the candidate is first in the queue of its name, or in both queues if it has entered two. */
 export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candidacy): Promise<Won> {
   const { kind, name, lease, value, waitMs, signal } = candidacy;
   const queues = (await gateway.isDurableRaft()) ? await enterBoth(store, candidacy) : [name];

@@ -1,10 +1,10 @@
 /**
  * Reads YAML, TOML and Java properties, and keeps the spelling of values on which readers disagree, such as `no`.
  *
- * `raftctl import` stores each top-level setting of such a file as a key. A setting's value is stored as its text, or
- * as JSON if it is a list or a mapping. The usual parsers would change values: some read `no` as false, and long
- * numbers lose digits. So each format is parsed into a tree of `Value`, whose scalars are JSON that is built from the
- * source text. `json-file.ts` then makes the records.
+ * By default, `raftctl import` stores each top-level setting of such a file as a key. A setting's value is stored as
+ * its text, or as JSON if it is a list or a mapping. The usual parsers would change values: some read `no` as false,
+ * and long numbers lose digits. So YAML and TOML are parsed into a tree of `Value`, whose scalars are JSON that is
+ * built from the source text. `json-file.ts` then makes the records.
  */
 
 import { type Pair, parseLines } from "dot-properties";
@@ -49,7 +49,8 @@ function yamlValue(root: ParsedNode | null, lineAt: (offset: number) => number, 
     if (isAlias(node)) {
       const content = anchors.get(node.source);
       if (content === undefined) throw wrongFile(line, `*${node.source} refers to no earlier value.`, quoteHint);
-      // Aliases of aliases grow exponentially.
+      // An alias repeats an earlier value, which can itself contain aliases. A short file can thus expand
+      // exponentially, so the size is limited.
       if (jsonOf({ line, content }).length <= maxStoredValueBytes) return content;
       throw wrongFile(line, `*${node.source} stands for more than 1.5 MiB.`);
     }

@@ -104,9 +104,9 @@ export function readEntries(entries: readonly JsonPart[], choices: FileChoices):
 }
 
 /**
- * Throws for an object that may be something else than one key for each member, unless the user has named the format.
- * Scripts choose that reading with `--format json`, so they must not fail. But standard input needs that flag for any
- * JSON, so they still get a warning.
+ * Handles an object that may be a dump or a single entry instead of one key for each member. It throws `doubt`, unless
+ * the user has named the format. Scripts use `--format json` to get one key for each member, so they must not fail. But
+ * any JSON on standard input needs that flag too, so the flag does not prove that intent, and a warning is printed.
  */
 function refuseOrWarn(doubt: CliError, choices: FileChoices): void {
   if (choices.isFormatNamed !== true) throw doubt;
@@ -338,7 +338,8 @@ function storedItem(fields: readonly JsonPart[], key: JsonPart, value: JsonPart,
   };
   const contentType = item.get("content_type") ?? "null";
   if (!/^(?:"|null$)/.test(contentType)) throw wrongFile(line, "The content_type must be text.");
-  // A backup has only the text if the usual form of its numbers would be too long.
+  // A backup has `metadata_text`, the JSON as a string, in place of `metadata` if the usual form of its numbers would
+  // be too long.
   const text = item.get("metadata_text") ?? "null";
   const metadata = item.get("metadata") ?? String(JSON.parse(text));
   checkJson(metadata, line);

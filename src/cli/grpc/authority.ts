@@ -1,6 +1,9 @@
 /**
- * Replaces an `:authority` that HTTP/2 forbids, before Node's parser refuses the call. etcd accepts any, so its own Go client
- * sends `#initially=[…]` in version 3.5.0, and the endpoint with its scheme for some calls of 3.4.
+ * Replaces an `:authority` that HTTP/2 forbids, before Node's parser refuses the call.
+ *
+ * etcd accepts any value in that header. Its own Go client sends `#initially=[…]` in version 3.5.0, and the endpoint
+ * with its scheme for some calls of 3.4. So the gRPC proxy passes the bytes of each HTTP/2 connection through an
+ * `AuthorityFilter` (`connections.ts`).
  */
 
 const prefaceBytes = 24;
@@ -9,10 +12,13 @@ const headersFrame = 1;
 const [paddedFlag, priorityFlag] = [0x08, 0x20];
 /** In the static table of HPACK (RFC 7541). */
 const authorityIndex = 1;
-/** Node accepts no longer frame, and ends the connection. */
+/** Node ends the connection at a longer frame, so such a frame is passed on unread. */
 const maxFrameBytes = 16_384;
 
-/** HPACK's Huffman code is canonical, so it follows from the characters of each length. The longer ones are in no address. */
+/**
+ * The characters of HPACK's Huffman code, by the length of their codes in bits. The code is canonical, so this table
+ * determines it. Characters with longer codes occur in no address.
+ */
 const charactersByBits = new Map([
   [5, "012aceiost"],
   [6, " %-./3456789=A_bdfghlmnpru"],
@@ -56,8 +62,9 @@ export class AuthorityFilter {
 }
 
 /**
- * The new value is not longer than the old one. So the server's table of earlier headers keeps each entry that the client's
- * has, at the same index.
+ * Returns the frame with "-" in place of an invalid authority. In HPACK, client and server each keep a table of earlier
+ * headers, which has a limited size. The new value is not longer than the old one, so the server's table keeps each
+ * entry that the client's has, at the same index.
  */
 function withValidAuthority(frame: Buffer): Buffer {
   const found = findAuthority(frame);
@@ -91,7 +98,8 @@ function findAuthority(frame: Buffer): Literal | undefined {
     const [isIndexed, isTableSize] = [first >= 0x80, first >> 5 === 1];
     const index = integer(isIndexed ? 7 : first >= 0x40 ? 6 : isTableSize ? 5 : 4);
     if (isIndexed || isTableSize) continue;
-    // Other headers with a name of their own come after those of HTTP/2.
+    // Index 0 means that the header's name is spelled out, which is taken for an ordinary header. Pseudo-headers such
+    // as `:authority` come before all ordinary ones, so the search ends.
     if (index === 0) return undefined;
     const [start, length] = [at, integer(7)];
     const bytes = frame.subarray(at, (at += length));
@@ -101,7 +109,7 @@ function findAuthority(frame: Buffer): Literal | undefined {
   return undefined;
 }
 
-/** Ends with a replacement character at the first one that the table does not have. */
+/** Decodes a string. At the first character that `charactersByBits` lacks, it appends U+FFFD and stops. */
 function decodeHuffman(bytes: Buffer): string {
   let [text, bits, rank] = ["", 0, 0];
   for (const byte of bytes) {

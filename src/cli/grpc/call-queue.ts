@@ -2,8 +2,8 @@
  * Limits the unary calls that the proxy has at the store at a time.
  *
  * A client of `raftctl grpc-proxy` can send thousands of calls at once, and each would open a connection to the store.
- * Renewals of leases would wait behind them until the leases expire. So a call needs one of a fixed number of slots,
- * and the others wait here. A free slot goes to the clients in rotation.
+ * Renewals of leases would wait behind them until the leases expire. So a unary call, other than Status and a health
+ * check, needs one of a fixed number of slots, and the others wait here. A free slot goes to the clients in rotation.
  *
  * Streams do not wait here. Each opens a connection to the store, so thousands of them at once can delay renewals.
  */

@@ -7,7 +7,10 @@ import type { Caller, Upstream } from "./upstream.ts";
 
 type Reply = readonly [status: number, body: string];
 
-/** The server does not listen itself. It passes nothing of a request on, since a web page can send one to loopback. */
+/**
+ * Returns a server that does not listen itself, but is given its connections. It passes no part of a request on to the
+ * store, because any web page can send a request to a loopback address.
+ */
 export function createProbeServer(upstream: Upstream, leader: LeaderMonitor): Server {
   const replyTo = async (path: string | undefined, caller: Caller): Promise<Reply> => {
     if (path === "/version") return [200, await (await upstream.get("version", caller)).text()];

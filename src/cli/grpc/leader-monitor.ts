@@ -10,9 +10,15 @@ import { grpcCode, hasCode, noLeader } from "./status.ts";
 import type { Caller, Upstream } from "./upstream.ts";
 
 export interface MonitorTiming {
-  /** How long a result holds. All calls share it, so the proxy sends at most one probe in this time. */
+  /**
+   * How long the proxy sends no further probe after it has found a leader. All calls share that result. If it has found
+   * no leader, it probes again after a fifth of this time.
+   */
   readonly intervalMs: number;
-  /** How long probes must fail. An election or one lost connection must not end all watches. */
+  /**
+   * How long probes must fail before the group counts as having no leader. An election or one lost connection must not
+   * end all watches.
+   */
   readonly patienceMs: number;
 }
 
@@ -71,7 +77,10 @@ export class LeaderMonitor {
     return hasLeader;
   }
 
-  /** The leader must confirm this read with a majority. A refusal of one caller's token says nothing against the leader. */
+  /**
+   * Sends a read that the leader must confirm with a majority. Only the status `unavailable` counts as a missing
+   * leader. Any other error, such as a refusal of this caller's token, does not.
+   */
   private async probe(token: string | undefined): Promise<boolean> {
     const caller = { token, signal: AbortSignal.timeout(probeTimeoutMs) };
     try {

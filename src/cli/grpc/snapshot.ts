@@ -18,7 +18,8 @@ export async function* snapshotMessages(upstream: Upstream, caller: Caller): Asy
     hash.update(part);
     size += part.length;
     for (let at = 0; at < part.length; at += blobBytes) {
-      // The size is unknown until the end, and some clients stop at 0.
+      // The size of the whole snapshot is unknown until its end, and some clients stop when `remaining_bytes` is 0. So
+      // each message states the bytes that are left of this part, including its own.
       yield { remaining_bytes: part.length - at, blob: part.toString("base64", at, at + blobBytes) };
     }
   }

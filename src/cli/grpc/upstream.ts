@@ -1,4 +1,4 @@
-/** The store as the translation sees it, whatever carries the requests. */
+/** The interface through which the gRPC proxy sends requests to the store, whatever carries them. */
 
 import { isObject } from "../../protocol/json.ts";
 import { connectionLost, grpcCode, GrpcError } from "./status.ts";

@@ -63,7 +63,7 @@ export class Waiters {
   async wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
     const { token, signal } = caller;
     const { name = "", lease = "0" } = request as Partial<Waiter>;
-    // The store then chooses the key and the lease.
+    // Without a lease, the store chooses the waiter's key and grants it a lease, so this call can't be withdrawn.
     if (lease === "0") return await this.inSlot(client, caller, request, () => send(signal));
     const id = `${name} ${lease}`;
     const waiter = this.waiters.get(id) ?? { name, lease, calls: 0, withdrawals: 0 };

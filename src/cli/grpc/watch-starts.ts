@@ -29,7 +29,10 @@ export class WatchStarts {
   }
 }
 
-/** Counts the steps of one watch stream: its connection, then each creation. The store confirms them in their order. */
+/**
+ * Tracks how far one watch stream has started. Its first step is opening the WebSocket, and each request to create a
+ * watch is a further one. The store confirms the creations in order, so two counters are enough.
+ */
 export class StreamStarts {
   private readonly starting: Set<StreamStarts>;
   private begun = 1;

@@ -11,13 +11,17 @@ import type { UpstreamSocket } from "./upstream.ts";
 
 const normalClosure = 1000;
 
-/** Proxies close a connection that is silent for a minute. One that stays silent after a ping is lost. */
+/**
+ * The interval of pings, because HTTP proxies close a connection that is silent for a minute. If no byte arrives
+ * between two pings, the connection counts as lost.
+ */
 const pingMs = 20_000;
 /** The store limits the number of frames that wait, so texts that are ready together share a frame up to this size. */
 const batchLength = 16 * 1024;
 /**
- * A Worker cannot tell how much of a WebSocket was read, so unread messages would fill its memory. They wait here instead.
- * Beyond this size the socket closes, and the client resumes after it has read them.
+ * The most bytes that are buffered for a slow gRPC client. The store can't tell how much of a WebSocket was read, so if
+ * the proxy stopped reading, the messages would fill the store's memory. They are buffered here instead. Beyond this
+ * size the socket closes, and the client resumes its stream after it has read them.
  */
 export const maxUnreadBytes = 32 * 1024 * 1024;
 

@@ -98,7 +98,10 @@ function packageJson(name: string, source: string, packagePath: string): string 
   return `${JSON.stringify(manifest, null, 2)}\n`;
 }
 
-/** Under npx this program may run on the Node of another project, but npm names its own. */
+/**
+ * The version of the user's own Node. Under npx, this program may run on a Node that another project has installed. The
+ * version that npm itself runs on is in its user agent.
+ */
 function userNodeVersion(): string {
   return /\bnode\/v([\d.]+)/.exec(process.env["npm_config_user_agent"] ?? "")?.[1] ?? process.versions.node;
 }

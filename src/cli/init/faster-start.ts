@@ -13,7 +13,11 @@ const renaming =
   "Code that reads the name of a class or a function, as the agents SDK does, then sees a shortened one.";
 const separateAdvice = "Each new isolate loads the store. If the start of your site matters, use --separate.";
 
-/** Only running the application would show whether it reads names, so the settings need a yes of their own. */
+/**
+ * Sets `fastStartSettings` if the user agrees. They shorten the names of classes and functions, which breaks code that
+ * reads those names. Only running the application would show whether it does, so `--yes` is not enough: they need
+ * `--minify`, or an answer to their own question.
+ */
 export async function planStart(
   config: Document<WranglerConfig>,
   flags: AddFlags,

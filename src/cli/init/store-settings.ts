@@ -44,7 +44,10 @@ export interface WranglerConfig {
 export interface Scope {
   readonly path: Path;
   readonly own: WranglerConfig;
-  /** With what it inherits. Bindings and variables are never inherited, so read those from `own`. */
+  /**
+   * The scope's settings, including inherited ones. Bindings and variables are never inherited, so read those from
+   * `own`.
+   */
   readonly all: WranglerConfig;
   readonly workerName: string;
   readonly isPreview: boolean;

@@ -26,7 +26,10 @@ const oldestPool = "0.10.13";
  */
 const poolUpgrade = `${pool}@0.12`;
 
-/** Below this package's peer range, the runtime does not let a module import its Worker's `exports`, which `connect()` needs. */
+/**
+ * Throws if the project's Wrangler is older than this package's `peerDependencies` allow. The runtime of such a
+ * Wrangler does not let a module import its Worker's `exports`, which `connect()` needs.
+ */
 export function requireWrangler(project: string): void {
   const oldestWrangler = readManifest(findPackage()).peerDependencies?.["wrangler"]?.replace(">=", "") ?? "";
   const version = versionBelow(project, "wrangler", oldestWrangler);

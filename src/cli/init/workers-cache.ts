@@ -6,7 +6,7 @@ import type { Document } from "./document.ts";
 import { scopesOf, type WranglerConfig } from "./store-settings.ts";
 import { hasWrangler } from "./tool-versions.ts";
 
-/** Earlier versions can enable the cache only for a whole Worker. */
+/** The first Wrangler that can exempt one entrypoint. Earlier versions can enable the cache only for a whole Worker. */
 const oldestWrangler = "4.107.0";
 
 /** Changes only environments that have the cache, and keeps their own setting for `Raft`. Returns the notes for the user. */

@@ -8,7 +8,7 @@ import { describeLayout } from "./layouts.ts";
 const compatibilityDate = "2026-10-01";
 const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"];
 
-/** The tables that an environment does not inherit. */
+/** The top level, an environment or the previews. Each needs its own copy of the tables that are not inherited. */
 interface Scope {
   /** Precedes the name of each table: empty, or such as `env.staging.`. */
   readonly prefix: string;

@@ -18,7 +18,10 @@ import { guardVariable, markOf, Work } from "./work.ts";
 /** A line on the standard input of the guard. The input ends when raftctl does. */
 export interface Report {
   readonly term?: Term;
-  /** The command has started. Null when it has ended, because its id is then free for others. */
+  /**
+   * The process id of the command, once it has started. Null when it has ended, because another process can then get
+   * that id.
+   */
   readonly pid?: number | null;
   /** raftctl has sent SIGTERM itself. */
   readonly isEnding?: boolean;
@@ -32,8 +35,8 @@ export interface Guard {
 /** The hidden command of raftctl that calls `guardWork`. */
 export const guardCommand = "guard-work";
 /**
- * How often the processes of the work are listed. A process that drops all signs of its origin is found only if a scan
- * has seen it as a descendant.
+ * How often the processes of the work are listed. A process can leave its parent and its session, and lose every other
+ * sign by which `work.ts` recognizes it. It is then found only if an earlier scan has seen it as a descendant.
  */
 export const scanIntervalMs = 1000;
 
@@ -52,7 +55,7 @@ export async function startGuard(id: string, term: Term): Promise<Guard> {
     const exit = once(child, "exit");
     const isReady = await Promise.race([once(child.stdout, "data").then(() => true), exit.then(() => false)]);
     if (!isReady) throw new Error("The process that guards the command did not start.");
-    // If that fails, raftctl still ends the work itself.
+    // If a signal kills the guard, another one is started. Should that fail, raftctl can still end the work itself.
     void exit.then(([code]) => (code === null && !isDismissed ? start() : undefined)).catch(() => {});
   };
   await start();

@@ -17,16 +17,17 @@ export interface Process {
 }
 
 /**
- * Undefined if the system has no list, as Windows.
+ * Returns undefined if the system has no list of processes, as on Windows.
  *
- * @param since a `startOf`. Older processes cannot have inherited anything from that one, so they are not read.
+ * @param since the `startOf` a process. Older processes can't have inherited its environment or its mark, so those are
+ * not read for them.
  */
 export function listProcesses(since: number): Process[] | undefined {
   if (process.platform === "win32") return undefined;
   return process.platform === "linux" ? fromProc(since) : fromPs();
 }
 
-/** In ticks of the kernel. NaN where the system does not show it. */
+/** Returns when a process has started, in ticks of the kernel. NaN where the system does not show it. */
 export function startOf(pid: number): number {
   return Number(statOf(String(pid))[startField]);
 }

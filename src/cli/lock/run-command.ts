@@ -2,16 +2,16 @@
  * Runs a command under a lock, so that none of its processes outlives the lock.
  *
  * `raftctl lock NAME -- COMMAND` calls this once it is the holder. The command can start other processes, and all of
- * them together are the work (`work.ts`). The lock is kept until the whole work has ended. If the lock is lost first,
- * the work gets SIGTERM and then SIGKILL. A second process, the guard (`guard.ts`), does the same if raftctl itself is
- * killed or stopped.
+ * them together are the work (`work.ts`). The lock is kept until the whole work has ended, or with `--leave-background`
+ * until the command itself has. If the lock is lost first, the work gets SIGTERM and then SIGKILL. A second process,
+ * the guard (`guard.ts`), does the same if raftctl itself is killed or stopped.
  */
 
 import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-// On Windows, Node.js itself starts no `.cmd` file, such as npm.
+// On Windows, Node's own `spawn` can't start a `.cmd` file, such as npm.
 import spawn from "cross-spawn";
 import { CliError, messageOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";

@@ -40,7 +40,7 @@ export class Work {
   private command: number | undefined;
   private session: number | undefined;
   private hadSession = true;
-  /** The start of each process at the last scan. */
+  /** The work's processes at the last scan, each with its start time, which tells it from a later one with its id. */
   private known = new Map<number, string>();
 
   /**
@@ -58,7 +58,8 @@ export class Work {
   begin(pid: number): void {
     this.first = pid;
     this.command = pid;
-    // A command at a terminal leads no session, so that nothing has this id.
+    // Without a terminal, the command leads a new session, whose id is its process id. At a terminal it leads none, and
+    // this id matches no process.
     this.session = pid;
     this.scan();
   }

@@ -17,7 +17,8 @@ import { credentialsOf, openTunnel } from "./tunnel.ts";
 
 export function installDispatcher(tls: SecureContextOptions): void {
   setGlobalDispatcher(new Agent({ factory: (origin) => dispatcherFor(new URL(origin), tls) }));
-  // The runtime's own may come from another major version of undici, whose dispatchers differ.
+  // Node's own `fetch` and `WebSocket` may come from another major version of undici, whose dispatchers differ. So they
+  // are replaced too.
   Object.assign(globalThis, { fetch }, "WebSocket" in globalThis && { WebSocket });
 }
 

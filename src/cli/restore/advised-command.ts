@@ -1,6 +1,9 @@
 /** Turns a restore that the server advises into a command that can be pasted into a shell. */
 
-/** The options without a value. The advice is a choice already, so `--exact` need not ask. */
+/**
+ * The parameters that become options without a value. A user who pastes the advised command has already chosen it, so
+ * `--exact` gets `--yes`.
+ */
 const options: Readonly<Record<string, string>> = {
   exact: "--exact --yes",
   if_absent: "--keep-existing",

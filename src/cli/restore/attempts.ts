@@ -1,9 +1,9 @@
 /**
  * Retries the requests of a restore, and says how to resume one that stops.
  *
- * All requests of one restore have its id as their idempotency key, so the server continues a repeated request where it
- * stopped. After a transient failure, this class repeats the request itself. If it gives up, or the user presses
- * Ctrl-C, and keys may have been written, it prints the id for `--continue`.
+ * The requests that write have the id of the restore as their idempotency key, so the server continues a repeated
+ * request where it stopped. After a transient failure, this class repeats the request itself. If it gives up, or the
+ * user presses Ctrl-C, and keys may have been written, it prints the id for `--continue`.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

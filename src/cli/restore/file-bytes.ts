@@ -19,7 +19,8 @@ export async function* plainBytes(
 ): AsyncGenerator<Uint8Array, void> {
   const isPlain = !(await isCompressed(path));
   const file = createReadStream(path, { end: size - 1 });
-  // The reader of the last stream gets the errors of all.
+  // `pipeline` passes an error of any of its streams on to the last one. The loop below gets it there, so the callback
+  // can be empty.
   const chunks: AsyncIterable<Uint8Array> = isPlain ? file : pipeline(file, createGunzip(), () => {});
   try {
     for await (const chunk of chunks) {

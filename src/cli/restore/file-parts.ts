@@ -144,7 +144,10 @@ async function* textOf(path: string, verb: string): AsyncGenerator<string, void>
   }
 }
 
-/** The keys of a lease get the TTL of its first key, by which the server finds the same lease in each part. */
+/**
+ * Returns the line of a key in a request. All keys of one lease get the TTL of the first of them, because the server
+ * uses that TTL to find the same lease in each part.
+ */
 function lineOf(dumped: DumpedEntry): Line {
   const { lifetime, revision } = dumped;
   const isShared = lifetime?.leaseLeftMs !== undefined && !hasEnded(dumped);

@@ -2,9 +2,9 @@
  * Restores a file: checks all of it, writes it, and compares the group with it.
  *
  * A file may be damaged near its end, and a restore must find that out before it has overwritten any key. So the whole
- * file is first sent as a dry run. A small file goes in one request, and a larger one in parts (`file-parts.ts`). If
- * the file is an export, this store's own backup format, and was sent in parts, a third pass compares the group with
- * it. `raftctl restore FILE` calls this once for each target group.
+ * file is first sent as a dry run. A small file goes in one request, and a larger one normally in parts
+ * (`file-parts.ts`). If the file is an export, this store's own backup format, and was sent in parts, a third pass
+ * compares the group with it. `raftctl restore FILE` calls this for one target group at a time.
  */
 
 import { createReadStream } from "node:fs";
@@ -84,10 +84,10 @@ class FileRestore {
   }
 
   /**
-   * Returns the revision of the file, if the server needs it in advance. The server raises the target above the
-   * source's revision before it writes a key, so that fencing tokens do not fall. But it begins to write a longer
-   * backup before the last line has proved that revision. So it is told the revision of the file, which the dry run has
-   * checked.
+   * Returns the revision of the file, if the server needs it in advance. Before the server writes a key, it raises the
+   * target's revision above that of the source, so that fencing tokens do not fall. It trusts a backup's revision only
+   * once the checksum in the last line has matched. But with more than `firstWriteKeys` keys, it begins to write before
+   * that line. So the request states the revision, which the dry run has already checked.
    */
   private async revisionToState({ verified, created, replaced, skipped }: ImportResult): Promise<number | undefined> {
     if (verified !== true || created + replaced + skipped <= firstWriteKeys) return undefined;

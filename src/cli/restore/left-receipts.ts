@@ -21,8 +21,9 @@ const maxFolders = 20;
 const maxNames = 3;
 
 /**
- * A receipt moves with a prefix only if its name begins with that prefix. One whose name begins with another folder of keys is
- * that tenant's. Any other may belong to the moved tenant, whose repeated call would then run again in the target.
+ * Warns of receipts that may belong to the prefix `only` but do not move with it. Suppose that `acme/` moves. A receipt
+ * named `acme/…` moves too, and one named `globex/…` belongs to another tenant if the source has keys in that folder.
+ * Any other receipt may be from a call of `acme`, which would run again if it were repeated in the target.
  */
 export async function warnOfLeftReceipts(only: string, { connection, output }: Context): Promise<void> {
   const names = await connection

@@ -32,7 +32,10 @@ export function writeOutput(data: string | Uint8Array): Promise<void> {
   });
 }
 
-/** A failure of the output usually ends the process at once. After this call it fails the write, as does a closed pipe. */
+/**
+ * Lets a command handle a failure of standard output itself. Normally `main.ts` ends the process at such a failure, and
+ * `writeOutput` ignores a closed pipe. After this call, `writeOutput` rejects in both cases.
+ */
 export function surviveOutputErrors(): void {
   isDispensable = false;
   stdout.removeAllListeners("error").on("error", () => {});

@@ -21,7 +21,7 @@ export function visibleBytes(bytes: Uint8Array, kept = ""): string {
   }).join("");
 }
 
-/** JSON escapes only the first control characters by itself. */
+/** Escapes the hidden characters that `JSON.stringify` leaves as they are. It escapes only those below U+0020. */
 export function visibleJson(json: string): string {
   return json.replaceAll(hidden, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -18,7 +18,7 @@ export interface KeyState {
   readonly shared: Version | null;
   /** A write that may have taken effect. After an interruption, it must not count as a write of the application. */
   readonly pending?: { readonly side: Side["name"]; readonly version: Version | null };
-  /** Set by a write to Workers KV. 0.4.0 ignores it. */
+  /** The earlier versions that Workers KV may still return after a write. raftctl 0.4.0 ignores this field. */
   readonly cached?: Cached | undefined;
 }
 
@@ -77,7 +77,8 @@ export class SyncState {
     if (keys.length === 0) return;
     const line = JSON.stringify(keys, fields);
     appendFileSync(this.path, `\n${line}`);
-    // Unlike the given versions, the parsed ones hold no values.
+    // The caller's versions can be whole items with their values. The line has only `fields`, so parsing it again keeps
+    // the values out of memory.
     this.remember(parse(line));
   }
 

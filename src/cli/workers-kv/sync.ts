@@ -3,8 +3,8 @@
  *
  * `raftctl sync-kv` moves an application from Workers KV to the store, or back, while it may write to both. Simply
  * copying again would overwrite what it has written to the target since the last run. So the state file (`state.ts`)
- * has the version of each key that both sides last shared. A key is copied only if the target still has that version,
- * and it is a conflict if both sides differ from it.
+ * has the version of each key that both sides last shared. By default, a key is copied only if the target still has
+ * that version, and it is a conflict if both sides differ from it.
  *
  * After a write, Workers KV can return an earlier version for a while. Such a read is called stale here, and does not
  * count as a change.
