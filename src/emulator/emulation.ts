@@ -66,8 +66,9 @@ export function handlersOf(worker: Exported): Handlers {
 }
 
 /**
- * Wraps the node inside each replicated class. A subclass of the class itself would not do, because `Replicated` refuses
- * other handlers, and must get the very `env` that the Worker can import.
+ * Wraps the node inside each replicated class, by inserting the wrapper between `ClassObject` and its base class. A
+ * subclass of the user's class would not work: `Replicated` refuses handlers such as the wrapper's `fetch`, and must
+ * get the same `env` object that the Worker can import.
  */
 export function wrapReplicatedClasses(wrap: (Node: NodeClass) => NodeClass): void {
   const Emulated = wrap(ReplicatedObject as unknown as NodeClass);

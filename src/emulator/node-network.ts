@@ -37,7 +37,8 @@ export function networkOver(
         const send = (sent = init): Promise<Response> => namespace.getByName(to, options).fetch(url, sent);
         return carry({ to, url, init, locationHint: options?.locationHint, send });
       },
-      // It travels as an empty request, so that the same faults and delays reach it. The platform never repeats an RPC.
+      // A node's only RPC method. `carry` sees it as an empty request, so that the same faults and delays apply to it.
+      // If `carry` delivers it twice, it still runs once, because the platform never repeats an RPC.
       [meetMethod]: async (...args: unknown[]): Promise<unknown> => {
         let result: Promise<unknown> | undefined;
         const send = async (): Promise<Response> => {

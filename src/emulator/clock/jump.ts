@@ -37,7 +37,8 @@ export async function jump(namespaces: Namespaces, byMs: number): Promise<number
     for (const own of nodeClocks.values()) own.ignoreJump(byMs);
     await settleAll(namespaces);
   }
-  // An alarm may have set that of another object, after the report of that object.
+  // An alarm handler may have set the alarm of another object after that object had reported. So all groups are asked
+  // once more.
   const waits = [...(await settleAll(namespaces))].flatMap(([group, { timerMs, timeMs }]) =>
     isStore(group) || timerMs === null ? [] : [Math.max(1, Math.ceil(timerMs - timeMs))],
   );

@@ -3,7 +3,10 @@
 export interface KnownNode {
   readonly group: string;
   readonly node: string;
-  /** The cluster time that its group has reached by the last jump. The node may have been stopped then. */
+  /**
+   * The cluster time to which the last jump has moved the node's group. It is kept here because the node may have been
+   * stopped during that jump, and must catch up when it runs again.
+   */
   floorMs: number;
 }
 
@@ -14,5 +17,8 @@ export interface ClockState {
   readonly nodes: Record<string, KnownNode>;
 }
 
-/** The global that has the state when the Worker's modules load. An alarm can fire before any request could bring it. */
+/**
+ * The name of the global through which a restarted Worker gets the saved state, while its modules load. A request could
+ * not bring the state, because an alarm can fire before the first request.
+ */
 export const stateGlobal = "durableRaftTestClock";

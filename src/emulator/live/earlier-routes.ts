@@ -4,7 +4,7 @@
  * Up to 0.5.0, a local cluster had its "control" routes, such as those that stop a node, below `/live/`. Scripts still
  * call them there, but the user's application can have pages below that path too. Neither side can always be asked
  * first. So a request goes to the cluster if it exactly matches a control request, and otherwise to the application,
- * with the cluster as the fallback for a 404.
+ * with the cluster as the fallback for a 404. The store's API below `/live/store/` is asked before the application.
  */
 
 import { noSuchPath } from "../../app.ts";
@@ -69,8 +69,10 @@ export async function storeFirst(
 const documented: ReadonlySet<string> = new Set(["cron", "network", "store"]);
 
 /**
- * Asks the application first, for a request that only resembles a control request. Its 404 can also come from a route of its own, such as
- * for an unknown id. So only the documented routes follow each 404, and the others only that of the store's API.
+ * Asks the application first, for a request that only resembles a control request. A 404 does not show that the
+ * application lacks the route, because its route may have found no such id. So the cluster takes over after any 404
+ * only for the `documented` routes. For the others, the 404 must be the one with which the store's API reports an
+ * unknown path.
  *
  * @param name the first segment below `/live/`
  * @param route returns undefined to leave the application's response

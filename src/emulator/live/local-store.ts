@@ -2,8 +2,8 @@
  * Serves the store's API in a local cluster, whether or not the project's Worker does.
  *
  * raftctl and the console need the HTTP API of the key-value store, but a user's Worker need not mount it. So the local
- * cluster wraps that Worker, and serves the API below its own path as `store/`. All other requests go to the
- * application.
+ * cluster wraps that Worker, and serves the API at `/_durable-raft/store/`. It shares the earlier address,
+ * `/live/store/`, with the application (`earlier-routes.ts`).
  */
 
 import { enterMount } from "../../api/mount-point.ts";

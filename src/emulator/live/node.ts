@@ -3,7 +3,8 @@
  *
  * The live page is the part of the console that draws the messages of a local cluster, and has buttons for faults.
  * `liveNode` returns a subclass of a node for that. Its calls to its peers pass through `liveNetwork`, which records
- * them, and drops or delays them according to the faults in `stage`. A node that is stopped answers no request.
+ * them, and drops or delays them according to the faults in `stage`. A node that is stopped refuses requests with
+ * status 503, and ignores its alarms.
  */
 
 import type { Env } from "../../env.ts";
@@ -40,7 +41,7 @@ export function liveNode(Node: NodeClass): NodeClass {
         this.#showLog(true);
         this.ctx.abort("stopped on the live page");
       }
-      // Without a node's headers this counts as no response.
+      // This response lacks the headers of a node, so the caller treats it as no response.
       if (isOutOfReach(this.ctx.id)) return new Response(null, { status: 503 });
       this.#noteUse(request);
       const response = await super.fetch(request);

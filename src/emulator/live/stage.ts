@@ -33,12 +33,15 @@ export const slowMs = 150;
 class Stage {
   private readonly messages: SeenMessage[] = [];
   private readonly faults = new Map<string, Fault>();
-  /** By the name of an object, and by the id of a node for all groups that have not named another region. */
+  /**
+   * The region of each object, by its name. An entry for a node's id alone, such as `n1`, applies to that node in all
+   * groups that have not named another region.
+   */
   private readonly regions = new Map<string, string>();
   private readonly cutRegions = new Set<string>();
   private watchedUntilMs = 0;
   private count = 0;
-  /** One-way delays between regions, by the names of both. */
+  /** The one-way delay between the regions of two objects, given their names. */
   delayMs: (from: string, to: string) => number = () => 0;
   isPlainObjectStopped = false;
   /**
@@ -68,7 +71,10 @@ class Stage {
     return [...this.faults];
   }
 
-  /** @param object its name, which stands for the objects of all classes, or the id of one to stop */
+  /**
+   * @param object the name of an object, which selects the objects of that name in all classes, or the id of a single
+   * object to stop
+   */
   setFault(object: string, fault: Fault | null): void {
     if (fault === null) this.faults.delete(object);
     else this.faults.set(object, fault);

@@ -184,7 +184,8 @@ function cutOff(call: Call): Response {
   const [region = ""] = call.operands;
   const members = readMembers(groupEnvironmentOf(call));
   for (const { id, locationHint } of members) stage.locate(id, locationHint);
-  // The stage sees only the calls of nodes, and none may have called the monitor yet.
+  // `stage` learns an object's region from the calls of nodes, and no node may have called the deployment's monitor
+  // object yet. That object is in the region of the first member.
   stage.locate(monitorObject.node, members[0]?.locationHint);
   const { usedRegions } = stage;
   if (!usedRegions.includes(region)) {

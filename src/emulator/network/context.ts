@@ -13,13 +13,19 @@ import type { Site } from "./world.ts";
 
 /** An object, or one request to the Worker. */
 export interface Context {
-  /** Null for a request, which the faults of its region spare: the edge would route its client elsewhere. */
+  /**
+   * The name of the object, or null for a request. The faults of a region do not affect a request there, because
+   * Cloudflare's edge would route its client to another region.
+   */
   readonly object: string | null;
   readonly site: Site;
   readonly slots: CallSlots;
   /** The length of the chain of requests that has led here. */
   depth(): number;
-  /** Whether the platform has ended its work. Called once for each piece of work that is lost if so. */
+  /**
+   * Whether the platform has ended this context's work, as it does some time after a request's response. Each result of
+   * true is counted as one lost call or timer.
+   */
   dropsWork(): boolean;
   nowMs(): number;
   /** Returns the function that cancels the timer. */

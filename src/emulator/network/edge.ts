@@ -1,10 +1,11 @@
 /**
  * Serves requests as Cloudflare's edge does: in many short-lived isolates, and with an end to each request's work.
  *
- * Locally, one isolate serves all requests, and so always knows the leader of each group. It also lets background work
- * run for good. A deployment does neither, so bugs could hide here. The emulated network therefore passes each request
- * to `serveAtEdge`. That picks one of several pretended isolates in the request's region, each with its own caches. It
- * also drops the request's timers and calls 30 seconds after its response.
+ * Locally, one isolate serves all requests, so what one request has learned, such as the leader of a group, helps all
+ * later ones. That isolate also lets background work run for good. A deployment does neither, so bugs could hide here.
+ * The emulated network therefore passes each request to `serveAtEdge`. That picks one of several pretended isolates in
+ * the request's region, each with its own caches. It also drops the request's timers and calls 30 seconds after its
+ * response.
  */
 
 import { createApp } from "../../app.ts";
@@ -25,7 +26,10 @@ const regionHeader = "x-network-region";
 /** Requests with the same name here share an isolate. Without it, chance selects one. */
 const isolateHeader = "x-network-isolate";
 
-/** One pretended isolate. Its `app` has all that it knows of groups and tokens. The state of modules stays shared. */
+/**
+ * One pretended isolate. Its `app` has its caches of groups and tokens. Variables at the level of modules stay shared
+ * with the other isolates.
+ */
 interface Isolate {
   readonly app: Handlers;
   readonly env: Env;
@@ -46,7 +50,10 @@ interface OwnWorker {
 }
 
 const running = new Map<string, Isolate>();
-/** The isolate of the latest request. No context survives an RPC, so a call over a binding is taken to come from this one. */
+/**
+ * The isolate of the latest request. The async context is lost in an RPC, so a call of the store over a service binding
+ * does not show which isolate has made it. It is attributed to this one.
+ */
 let latest: Isolate | undefined;
 
 type Method<Self> = (this: Self, ...args: unknown[]) => unknown;
@@ -64,7 +71,11 @@ function wrapMethods<Self extends object>(
   }
 }
 
-/** A project's modules are loaded once. This gives each isolate its own knowledge of groups, and puts bindings on the network. */
+/**
+ * Makes a user's Worker behave as if it ran in several isolates, although its modules are loaded once. Each call of a
+ * `ClusterClient` is redirected to the current isolate's own client, so that isolates do not share what they know of
+ * groups. The entrypoints `Raft` and `KvNamespace` get an isolate's `env`, whose bindings use the emulated network.
+ */
 export function separateIsolates(): void {
   const standIns = new WeakSet<ClusterClient>();
   wrapMethods(ClusterClient.prototype, (shared, call) => {

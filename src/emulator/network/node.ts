@@ -1,10 +1,10 @@
 /**
  * Puts a class of nodes on the network: its clock, its commits and its calls.
  *
- * This is the part of the local emulation of Cloudflare's network that wraps a Raft node. Each event of the node runs
- * in an `ObjectContext`, which gives it a lagging clock, and counts how deep its chain of requests is. The context also
- * watches the node's writes. A real commit takes time, during which the output gate lets no message leave, so each
- * write delays the node's next messages.
+ * This is the part of the local emulation of Cloudflare's network that wraps a Raft node. The node's requests, alarms
+ * and WebSocket events run in an `ObjectContext`, which gives the node a lagging clock, and counts how deep its chain
+ * of requests is. The context also watches the node's writes. A real commit takes time, during which the output gate
+ * lets no message leave, so a write delays the node's next messages.
  */
 
 import { type Env, readMembers } from "../../env.ts";
@@ -49,7 +49,10 @@ export function nodeOnNetwork(Node: NodeClass): NodeClass {
   };
 }
 
-/** A replicated method replaces `Math.random` with its own generator, from which its commit must not draw. */
+/**
+ * The real `Math.random`. While a replicated method runs, the library replaces it with that method's own generator. The
+ * emulated time of the method's commit must not be drawn from that generator.
+ */
 const { random } = Math;
 
 /** One instance of an object. It keeps no timer of its own, so workerd evicts an idle object as the network does. */
@@ -62,8 +65,8 @@ class ObjectContext implements Context {
     delayed: (chain) => world.recordMax("max_timer_chain", chain),
   });
   /**
-   * The object's open requests, the oldest first. The depth of its calls counts from the newest one, which stays after
-   * its response until another one comes (workerd, `IncomingRequest`).
+   * The object's open requests, the oldest first. A call that the object makes is one deeper than the newest of them.
+   * The newest request stays in the list after its response, until another one arrives (workerd, `IncomingRequest`).
    */
   private readonly requests: { readonly depth: number; isAnswered: boolean }[] = [];
   private committedTurn = 0;
@@ -94,7 +97,7 @@ class ObjectContext implements Context {
 
   async serve<Result>(depth: number, work: () => Promise<Result>): Promise<Result> {
     const request = { depth, isAnswered: false };
-    // Each waiting call would keep its own copy of the list.
+    // The list is changed in place. If it were copied, each waiting call would keep its own copy.
     if (this.requests.at(-1)?.isAnswered === true) this.requests.pop();
     this.requests.push(request);
     try {

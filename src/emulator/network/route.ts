@@ -128,7 +128,8 @@ function relay(from: WebSocket, to: WebSocket, route: Route): void {
   from.binaryType = "arraybuffer";
   from.addEventListener("message", ({ data }: { data: string | ArrayBuffer }) => {
     const length = typeof data === "string" ? data.length : data.byteLength;
-    // A real network keeps a long text outside the heap.
+    // On a real network, a message in transit takes no space in the Worker's heap. So a long text waits as bytes, which
+    // are outside the heap.
     const kept = typeof data === "string" && length > maxHeapLength ? new TextEncoder().encode(data) : data;
     pass(length, () => to.send(kept instanceof Uint8Array ? decoder.decode(kept) : kept));
   });

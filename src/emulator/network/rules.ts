@@ -1,8 +1,9 @@
 /**
  * The figures and error texts of Cloudflare's network that local workerd leaves out.
  *
- * This module has no state and uses no runtime, so that real time (`npm start -- --network`) and virtual time use the same rules.
- * Randomness is passed in. This project has not run on the network itself, so each rule names its basis.
+ * This module has no state and uses no runtime, so that a local cluster in real time (`npm start -- --network`) and the
+ * tests that simulate time use the same rules. Randomness is passed in. This project has not run on the network itself,
+ * so each rule names its basis.
  */
 
 import { regionLocations } from "../../support/distances.ts";
@@ -55,7 +56,7 @@ export const isolates = {
  */
 export const clock = {
   idleLagMs: measured(5),
-  /** At 40% of a core. */
+  /** The lag of an object that uses 40% of a core. */
   busyLagMs: measured({ median: 400, p99: 3000 }),
   /** The lag is this many times the length of the object's recent turns: 250 to 400 ms at 150 ms, 0.7 to 1.7 s at 400 ms. */
   lagPerTurn: measured({ least: 1.7, most: 4.2 }),
