@@ -55,7 +55,10 @@ function hasEsbuild(projectPath?: string): boolean {
   return findTool("esbuild", projectPath) !== undefined;
 }
 
-/** A project of `cf init` has no other bundler. It takes only `stdin`, or one entry point. */
+/**
+ * Bundles with Rolldown, the only bundler in a project from `cf init`. Of the options for esbuild, it supports only
+ * `stdin`, or one entry point.
+ */
 async function bundleWithRolldown({ stdin, entryPoints }: BuildOptions, cwd: string): Promise<Bundle> {
   const inline = resolve(cwd, stdin?.sourcefile ?? "stdin.js");
   const { output } = await loadTool("rolldown", cwd).build({

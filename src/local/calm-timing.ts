@@ -3,7 +3,10 @@
 import { isObject } from "../protocol/json.ts";
 import { deployedProtocol, type Timing } from "../settings/timing.ts";
 
-/** A request replaces a failed leader without waiting for these timeouts. Short heartbeats keep TTLs punctual. */
+/**
+ * The long election timeouts do not slow a test down, because a request makes the nodes replace a failed leader at
+ * once. Short heartbeats keep TTLs punctual.
+ */
 export const calmTiming = {
   ...deployedProtocol,
   heartbeatMs: 50,

@@ -1,7 +1,8 @@
 /** Reads a `cloudflare.config.ts` with the tools of the project's `cf`. */
 
 import { readFileSync, statSync } from "node:fs";
-// Node 20 also loads this module, and lacks some exports of `node:module` and `node:util`.
+// `node:module` and `node:util` are imported whole, because Node 20 also loads this file and lacks some of their named
+// exports.
 import modules from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -54,7 +55,8 @@ export async function readCfProject(file: string, mode = "development"): Promise
   const variables: Record<string, unknown> = {};
   const classes: Record<string, string> = {};
   const bindings = loadTool("miniflare", path).resolveLocalBindings(declared, options);
-  // `withStore` only names the class, but faults reach the nodes through a binding.
+  // `withStore` sets `RAFT_NODE` to the name of the nodes' class, as text. The cluster's faults reach the nodes through
+  // a binding, so that text becomes one.
   const nodes = bindings["RAFT_NODE"];
   if (nodes?.type === "text") bindings["RAFT_NODE"] = { type: "durable-object", worker: name, exportName: nodes.value };
   for (const [key, binding] of Object.entries(bindings)) {

@@ -13,9 +13,9 @@ export function devRegistryPath(): string {
 }
 
 /**
- * Wrangler 4.173 and the Vite plugin 1.72 have different default folders, and so don't find each other's Workers. This gives
- * one folder to this process and its children. It is the default of the dev server, which keeps finding the other Workers
- * that it binds.
+ * Gives this process and its children one folder for the registry. Wrangler 4.173 and the Vite plugin 1.72 have
+ * different default folders, and so don't find each other's Workers. The default of the application's dev server is
+ * chosen, so that it still finds the other Workers that it binds.
  */
 export function shareDevRegistry(projectPath: string, isVite: boolean): void {
   const names = ["CLOUDFLARE_DEV_REGISTRY_PATH", "WRANGLER_REGISTRY_PATH", "MINIFLARE_REGISTRY_PATH"];

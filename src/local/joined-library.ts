@@ -1,8 +1,9 @@
 /**
  * Gives the bundler of a local cluster the library as one module, which the package's build has joined.
  *
- * Each cluster has the same several hundred modules of the store, and finding and parsing them takes most of a bundle's time.
- * Whichever of them a project imports becomes a list of names from the joined module, so each still exists once.
+ * Each cluster has the same several hundred modules of the store, and finding and parsing them takes most of a bundle's
+ * time. So this plugin replaces each such module by one that only re-exports its names from the joined module. The code
+ * of each module therefore exists once, whichever of them a project imports.
  */
 
 import { existsSync, readFileSync } from "node:fs";

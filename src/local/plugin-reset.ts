@@ -16,8 +16,9 @@ interface Plugin {
  */
 export async function reset(): Promise<void> {
   const plugin = await loadPlugin();
-  // The plugin wipes only the objects in memory (workerd, 2026-12). A node that kept its storage would bring the data back, or
-  // fence its wiped peers. So each node is started first. Only its own namespace takes its id.
+  // The plugin wipes only the objects in memory (workerd, 2026-12). A node that kept its storage would bring the data
+  // back, or fence its wiped peers. So each node is started first. Its id is tried in all namespaces, of which only its
+  // own accepts it.
   const namespaces = Object.values(plugin.env).filter(isNamespace);
   const start = async (id: unknown): Promise<unknown> =>
     await Promise.allSettled(

@@ -66,7 +66,10 @@ export class NoEntryError extends Error {
   override readonly name = "NoEntryError";
 }
 
-/** Returns the configuration in a folder. If `cf` is installed, a Wrangler file beside its own is left over from `cf migrate`. */
+/**
+ * Returns the configuration in a folder. If the folder has a `cloudflare.config.ts` and `cf` is installed, a Wrangler
+ * file there is ignored as a leftover of `cf migrate`.
+ */
 export function findConfiguration(folder: string): string | undefined {
   const ofWrangler = findCf(folder) === undefined ? ["wrangler.json", "wrangler.jsonc", "wrangler.toml"] : [];
   return [...ofWrangler, cfConfigName].map((name) => join(folder, name)).find(existsSync);

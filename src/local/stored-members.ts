@@ -5,7 +5,7 @@ import { readMembers } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { UsageError } from "./start-options.ts";
 
-/** The regions of wrangler.toml come first. */
+/** The regions of `n1` to `n9` in a cluster that is spread over the world. Those of wrangler.toml come first. */
 const spread = ["weur", "enam", "eeur", "wnam", "apac", "oc", "apac-ne", "sam", "me"];
 
 /** The voters `n1` to `n{count}`, with location hints if they are spread over the world. */

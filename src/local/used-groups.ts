@@ -11,12 +11,18 @@ interface Choice {
 
 const maxNamed = 5;
 
-/** The groups that the application has read or written. The Worker forgets them in a restart. */
+/**
+ * The groups that the application has read or written. They are kept here, because the Worker loses its list in a
+ * restart.
+ */
 export class UsedGroups {
   private readonly known = new Map<string, UsedGroup>();
   private collected: Promise<unknown> = Promise.resolve();
 
-  /** The Worker reports each group once, so a call also waits for the response to an earlier one. */
+  /**
+   * Fetches the groups that were used since the last call. The Worker reports each use only once, so this first waits
+   * for any earlier call, whose response may have the group.
+   */
   async collect(host: Address): Promise<void> {
     const response = this.collected.then(async () => {
       const groups = JSON.parse(await control(host, "POST", "used-groups")) as readonly UsedGroup[];
