@@ -58,7 +58,10 @@ export class NodeChangeError extends Error {
   }
 }
 
-/** `n2` is followed by `n2.2`, then by `n2.3`. The region completes the id, because an object never moves. */
+/**
+ * Returns the id of a node's successor without its region: `n2` is followed by `n2.2`, then by `n2.3`. `successorIn`
+ * appends the region, because a Durable Object never moves, and so each region needs an id of its own.
+ */
 function stemAfter(old: string): string {
   const [, base = old, number = "1"] = /^(.+)\.(\d{1,6})(?:-[a-z-]+)?$/.exec(old) ?? [];
   return `${base.slice(0, 48)}.${Number(number) + 1}`;

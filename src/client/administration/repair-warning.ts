@@ -10,8 +10,9 @@ interface Report {
 const timeoutMs = 3000;
 
 /**
- * The repair may replace a lost node before the operator has added it again, and then both vote. Null if the repair is off, and
- * if the server does not tell: only an admin of all groups may see the settings.
+ * Returns the warning. If an operator removes a lost node and then adds it again, the automatic repair may replace it
+ * in between, and then both new nodes vote. Returns null if the repair is off. It also does so if the server does not
+ * show its settings, which only an admin of all groups may see.
  *
  * @param replacement names the way to replace a node in one step
  */

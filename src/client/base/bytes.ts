@@ -5,7 +5,7 @@ import type { Bytes } from "./types.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder(undefined, { fatal: false, ignoreBOM: true });
-/** The number of arguments of a call is limited. */
+/** `toBase64` converts this many bytes at a time, because the number of arguments of a function call is limited. */
 const pieceBytes = 0x80_00;
 
 /** The store's limit. */
@@ -23,7 +23,10 @@ export function isBytes(value: unknown): value is Bytes {
   return typeof value === "string" || value instanceof ArrayBuffer || ArrayBuffer.isView(value);
 }
 
-/** The number of bytes. A text with more characters than a value can have is not encoded, and gets that number instead. */
+/**
+ * Returns the number of bytes. A text with more characters than a value can have bytes is too long in any case. It is
+ * not encoded, and its number of characters is returned.
+ */
 export function lengthOf(value: Bytes): number {
   if (typeof value !== "string") return value.byteLength;
   return value.length > maxValueBytes ? value.length : utf8(value).length;

@@ -26,7 +26,10 @@ export function parseJsonWith(parse: typeof parseJson): void {
   parseJson = parse;
 }
 
-/** The API has other names for these: an object with a member `then` counts as a promise. */
+/**
+ * The fields that have other names in the API. The client can't use `then`, because an object with such a member counts
+ * as a promise.
+ */
 const names: Readonly<Record<string, string>> = { ttlMs: "ttl", success: "then", failure: "else" };
 /** Throws a `RaftError` for a value that JSON cannot express. */
 export function jsonText(value: unknown, replacer?: typeof checkOpaque): string {
@@ -50,7 +53,8 @@ export function checkOpaque(name: string, value: unknown): unknown {
   if (isNotFinite(value)) warn(`${value} is stored as null.`);
   if (ArrayBuffer.isView(value)) warn("Bytes in JSON are stored as an object of numbers.");
   if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
-    // Nothing of the whole value would be stored. A field may be a cache that need not be stored.
+    // If this is the whole value, nothing of it would be stored, so undefined makes `jsonText` throw. A mere field gets
+    // only a warning, because it may be a cache that need not be stored.
     if (!name) return undefined;
     warn("A promise or map is stored as {}.");
   }

@@ -21,7 +21,10 @@ export function keyOf(id: KeyId): Uint8Array {
   return Uint8Array.from(id.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
 }
 
-/** A private key of a name, in which `%` and `/` are escaped. A token that may write the key `name` may write this one too. */
+/**
+ * Returns a "companion": the private key `_raft/{name}/{rest}`, with `%` and `/` in the name escaped. A token that may
+ * write the key `name` may write its companions too.
+ */
 export function companionOf(name: KeyId, rest: string): Uint8Array {
   return keyOf(
     idOf("_raft/") +

@@ -3,8 +3,9 @@
 import { textOf, toHex, utf8 } from "./bytes.ts";
 
 /**
- * Names come from requests, so any text must do. One that is too long, or that a URL cannot carry, ends in a digest of the
- * whole name. It keeps its beginning, by which tokens and restores select it.
+ * Returns a valid name for any text, because applications build these names from their visitors' requests. If a name is
+ * too long, or a URL cannot carry it, its end is replaced by a digest of the whole name. Its beginning stays, because
+ * the prefixes of tokens and restores select it by that.
  */
 export async function fittedName(name: string): Promise<string> {
   const bytes = utf8(name);

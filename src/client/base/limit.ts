@@ -42,7 +42,7 @@ export class Limit {
     this.release();
   };
 
-  /** From now on only the other signal counts. */
+  /** Cancels the timer. The outer signal can still abort this one. */
   stopClock(): void {
     if (this.#timer !== undefined) clearTimeout(this.#timer);
   }
@@ -78,7 +78,10 @@ export async function pause<Value = undefined>(
   return value;
 }
 
-/** Returns the result of the work, unless the signal aborts first. Then `instead` decides, and the work continues unobserved. */
+/**
+ * Returns the result of `work`. If the signal aborts first, it returns the result of `instead`, and the work continues
+ * unobserved.
+ */
 export async function unlessAborted<Result>(
   work: Promise<Result>,
   signal: AbortSignal | undefined,

@@ -6,7 +6,10 @@ interface Platform {
   waitUntil?: ((work: Promise<unknown>) => void) | undefined;
 }
 
-/** Empty outside Workers, and before the first call. An emulation of the platform sets its own function. */
+/**
+ * Holds the `waitUntil` of Workers. It is empty outside Workers, and before the first call of `outlive`. An emulation
+ * of the platform sets its own function.
+ */
 export const platform: Platform = {};
 
 /** Returns `work`. In a Worker, the present request then lasts until it settles, for up to 30 seconds after a cancellation. */
@@ -24,7 +27,7 @@ async function extendRequest(work: Promise<unknown>): Promise<void> {
   }
 }
 
-/** Within this time a request has reached the server. */
+/** `except` keeps the Worker's request alive for this long, so that the call that waits can first reach the server. */
 const arrivalMs = 1000;
 
 /** Keeps the present request of a Worker alive from its construction until `end`. */

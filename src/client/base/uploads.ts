@@ -32,7 +32,10 @@ export async function readUpload(upload: Upload): Promise<ArrayBuffer> {
   }
 }
 
-/** Synchronous, so that a transaction can tell the wait for a stream from its own work. */
+/**
+ * Joins the chunks. This must be synchronous, because a transaction that sees no progress assumes that it is waiting
+ * for the program's stream (`transactions/call-order.ts`).
+ */
 function concatenated(chunks: readonly Uint8Array[], length: number): ArrayBuffer {
   const whole = new Uint8Array(length);
   let at = 0;
@@ -54,7 +57,10 @@ function readerOf(stream: ReadableStream<Uint8Array>): ReadableStreamDefaultRead
 
 const kept = new WeakMap<Upload, Promise<ArrayBuffer>>();
 
-/** Like `readUpload`, for a function that may run again. A stream can be read only once, so its bytes live as long as it does. */
+/**
+ * Like `readUpload`, for the function of a transaction, which may run again. A stream can be read only once, so its
+ * bytes are cached for as long as the stream exists.
+ */
 export function readKeptUpload(upload: Upload): Promise<ArrayBuffer> {
   const bytes = kept.get(upload) ?? readUpload(upload);
   if (upload instanceof ReadableStream) kept.set(upload, bytes);

@@ -65,7 +65,10 @@ export class CollectionKeys {
     };
   }
 
-  /** A route may pass a watch on to a browser. So a `key` or `prefix` that is undefined must not select the whole collection. */
+  /**
+   * Returns the keys of a watch. An application may pass the watch on to a browser, so a `key` or `prefix` that is
+   * undefined throws instead of selecting the whole collection.
+   */
   span(options: Selection): Span {
     if (("key" in options && "prefix" in options) || "start" in options || "end" in options) {
       throw invalid("Use either `key` or `prefix`.");
@@ -75,8 +78,10 @@ export class CollectionKeys {
   }
 
   /**
-   * Warns if a list depends on the order of numbers that are stored as text, where 9 comes after 10. Another program may have
-   * written them, so the listed keys decide. A few random ids consist of digits by chance, and padded numbers sort correctly.
+   * Warns if a list depends on the order of numbers that are stored as text, where 9 comes after 10. It looks at the
+   * listed keys and not at the writes, because another program may have written them. There is no warning if less than
+   * half of the keys are numbers, as when a random id consists of digits by chance. Padded numbers get none either,
+   * because they sort correctly.
    */
   checkOrder(options: CollectionListOptions<string | number>, listed: readonly { readonly key: unknown }[]): void {
     if (this.#type !== undefined) return;

@@ -93,7 +93,8 @@ export class KeySchema {
 
   /** Returns the output for a new value, which may have fields of an earlier output. */
   async parse(given: unknown): Promise<unknown> {
-    // This refuses a cycle, which the copy would follow. The caller may change its object while the schema works.
+    // `lossyText` throws for a cycle, which `copyOf` would follow without end. The value is copied because the caller
+    // may change its object while the schema works.
     lossyText(given);
     return this.#outputOf(await this.#checkParsed(copyOf(given)));
   }

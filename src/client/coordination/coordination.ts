@@ -44,7 +44,7 @@ export async function grantLease(
   given: { readonly id?: string } & CallOptions,
 ): Promise<{ id: string; ttlMs: number }> {
   const { id, ...options } = checked(given, ["id", ...callOptions]);
-  // The API takes no session here.
+  // `api.write` would also send the client's session, which this route refuses.
   const headers = { "idempotency-key": api.nextKey() };
   const wanted = { method: "POST", path: "/leases", query: { ttl: `${ttlMs}ms`, id }, headers } as const;
   return await api.call(wanted, options, (text) => ({ id: String(jsonWith(text, "id")["id"]), ttlMs: ttlIn(text) }));
@@ -220,7 +220,10 @@ export function holderOf(waiter: WaiterJson): Holder {
   return { token, lease, key: entryOf(waiter).key, value: valueOf(waiter) ?? new Uint8Array(0) };
 }
 
-/** The prefix of the keys of a name. A token has those of the names within its own prefixes. */
+/**
+ * Returns the prefix of the private keys for the permits and the `once` of a name. A token may use them if the name
+ * begins with one of its prefixes.
+ */
 export function prefixOf(name: string | number): string {
   return textOf(companionOf(idOf(String(name)), ""));
 }

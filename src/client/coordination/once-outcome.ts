@@ -19,7 +19,10 @@ interface Outcome extends Fields {
   readonly bytes?: readonly (readonly string[])[];
 }
 
-/** Never throws: work whose result cannot be stored has still run, and must not run again. */
+/**
+ * Encodes the result of the work. If it can't be stored, this encodes an error instead of throwing, because the work
+ * has still run, and must not run again.
+ */
 export function outcomeOf(result: unknown): string {
   if (result === undefined) return "{}";
   const paths = new Map<unknown, string[]>();

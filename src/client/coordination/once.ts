@@ -49,7 +49,7 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
     let outcome = entry === undefined ? await run(api, name, options, work) : outcomeIn(entry);
     if (entry !== undefined && outcome === "") {
       if (Date.now() >= endMs) throw new RaftError("lock_held", "Another caller is running the work.");
-      // A result with a short TTL may be gone before another read.
+      // The outcome is taken from the change itself, because a result with a short TTL may be gone before another read.
       await untilChanged(api, { key, from: revision + 1 }, { endMs, signal }, (change) => {
         outcome = outcomeIn(change.entry);
         return true;
@@ -73,7 +73,8 @@ async function run(
 ): Promise<string> {
   let stored = "";
   const held = async (claim: KeptPlace, keeper: Keeper): Promise<void> => {
-    // Only work that knows the lease can attach keys to it. Those must be deleted when the call returns.
+    // Keys that the work has attached to the lease must be deleted before the call returns. So the call waits for the
+    // revocation, but only if the work has read the lease's id.
     let afterSuccess: Keeper["revocation"] = "background";
     const result = await work({
       ...claim,

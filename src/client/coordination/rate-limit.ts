@@ -20,7 +20,10 @@ export interface LimitOptions extends WriteOptions, CallOptions {
    * present count.
    */
   readonly cost?: number | undefined;
-  /** Limits every period of `windowMs`. Default: a fixed window, which opens with its first call. */
+  /**
+   * Uses a sliding window: no period of `windowMs` admits more than `max`. Default: a fixed window, which opens with
+   * its first call.
+   */
   readonly sliding?: boolean | undefined;
 }
 
@@ -35,7 +38,10 @@ export interface LimitResult {
   readonly resetMs: number;
 }
 
-/** The options of the call to take back. `max` has no effect, except that nothing was counted under `Infinity`. */
+/**
+ * The options of the `limit` call whose cost is refunded. `max` matters only if it is `Infinity`, which has counted
+ * nothing.
+ */
 export type RefundOptions = Omit<LimitOptions, "max"> & { readonly max?: number };
 
 const limitOptions = ["max", "windowMs", "cost", "sliding", ...writeOptions];
@@ -62,7 +68,8 @@ export async function refundLimit(api: Api, name: string, given: RefundOptions):
   const options = { ...checked(given, limitOptions) };
   const [query, path] = [queryOf(options), `${await pathOfLimit(name)}/refund`];
   if (Number(options.max) >= unlimited) return;
-  // The call itself may have used this key. The name of a limit and a key have the same maximum length.
+  // The caller may have used the same idempotency key for `limit`, so the refund derives another one. `fittedName` can
+  // shorten that, because names and idempotency keys have the same maximum length.
   options.idempotencyKey &&= await fittedName(`~refund~${options.idempotencyKey}`);
   await api.writeNow({ method: "POST", path, query }, options, (text) => jsonWith(text, "refunded"));
 }
@@ -86,7 +93,7 @@ function queryOf({ windowMs, cost, sliding }: RefundOptions): {
   return { window: `${windowMs}ms`, cost: Math.ceil(amountOf("cost", cost ?? 1)), sliding };
 }
 
-/** It may be text from a variable or a header. */
+/** Validates `max` or `cost`, which may be text from a variable or a header. */
 function amountOf(name: string, value: unknown): number {
   const amount = Number(String(value).trim() || Number.NaN);
   if (amount >= 0) return Math.min(amount, unlimited);

@@ -21,7 +21,7 @@ export async function getTtl(api: Api, name: Bytes, options: CallOptions): Promi
       const entry = (await readKeys(api, [id], call, { keysOnly: true })).entries.get(id) ?? null;
       if (entry === null) return null;
       if (entry.lease === null) return Infinity;
-      // The keys of a large lease are deleted in several steps.
+      // The key is still there although its lease has ended, because a large lease's keys are deleted in several steps.
       if (entry.lease === ended) return 0;
       // If the key gets a new TTL between the two reads, the server finds the earlier one by the key's revision.
       const query = knowsPastLeases ? { key: percent(entry.keyBytes), revision: entry.modRevision } : {};

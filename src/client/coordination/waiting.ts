@@ -32,7 +32,7 @@ export type QueuePosition =
   | { readonly held: true; readonly place: QueuedKey }
   | { readonly held: false; readonly ahead: number | null; readonly place: QueuedKey | null };
 
-/** One request waits this long. The next one keeps the position in the queue. */
+/** The longest wait of one request. A longer wait takes several, and the caller keeps its position in the queue. */
 export const maxPollMs = 30_000;
 
 interface Wait {
@@ -43,7 +43,10 @@ interface Wait {
 
 const retryMs = 1000;
 
-/** Returns at the first change that is enough, at the end of the wait, or if the watch fails. The caller reads again. */
+/**
+ * Watches keys until `isEnough` accepts a change, the wait is over, or the watch fails temporarily. The caller must
+ * then read the keys again.
+ */
 export async function untilChanged(
   api: Api,
   watched: WatchOptions,
@@ -52,7 +55,8 @@ export async function untilChanged(
 ): Promise<void> {
   const end = new Limit(signal, endMs - Date.now());
   try {
-    // If its node hangs, a WebSocket is silent for 15 seconds or more. The server moves a stream to another node much sooner.
+    // This watch uses server-sent events. If its node hangs, a WebSocket is silent for 15 seconds or more, whereas the
+    // server moves a stream of events to another node much sooner.
     const watch = new RaftWatch(api.server, { ...watched, signal: end.signal }, { usesSocket: false });
     for await (const message of await watch.start()) {
       if (message.type === "changes" && message.changes.some(isEnough)) return;

@@ -60,7 +60,7 @@ export async function copy(
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
-  // All pages take one place in the order of a stream.
+  // With the option `stream`, the whole copy is one call in the client's queue, so no command comes between its pages.
   const request = async (): Promise<CopyResult> => {
     let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
     for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
@@ -100,7 +100,8 @@ function encoded(key: unknown): string {
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;
-    // A repetition would reach a successor of the group, or stop at the same key or revision.
+    // After these errors a retry can't help. It would reach a new group of the same name, or stop at the same key or
+    // revision.
     const isFinal = ["group_deleted", "invalid_key", "compacted"].includes(error.code);
     const advice = isFinal ? "" : " Retry the call to continue.";
     const message = `${messageOf(error)} Keys done so far: ${keys}.${advice}`;

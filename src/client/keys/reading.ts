@@ -3,8 +3,8 @@
  *
  * These functions implement `get`, `getMany` and `list` of `RaftClient`, and the reads of transactions. One request can
  * read only 100 keys and return 8 MiB, so `getMany` splits a longer list into parts, and reads them all at the revision
- * of the first. A client with `stream` reads with transactions instead, because only those stay in order with its
- * writes.
+ * of the first. In a client with `stream`, `getMany` normally reads with transactions, because only those stay in order
+ * with the client's writes.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -75,8 +75,8 @@ interface Part {
 }
 
 /**
- * Without a given revision, the first part selects that of the others. The sizes of the values are unknown, so a part that is
- * too large is repeated with half of its keys, and a small one is followed by twice as many.
+ * Reads keys in several requests at one revision, by default that of the first. The sizes of the values are unknown, so
+ * a part that is too large is repeated with half of its keys, and a small one is followed by twice as many.
  */
 async function inParts(
   keys: readonly Bytes[],

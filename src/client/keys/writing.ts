@@ -2,10 +2,10 @@
  * Sends writes, each of which takes effect once even if it is retried.
  *
  * `put`, `delete` and `increment` of `RaftClient` are all sent as a transaction with one operation, and their
- * conditions become its compares (`change`). `transact` sends a transaction to `POST /txn` with an idempotency key. A
- * client with `stream` sends it as a "line" on its WebSocket instead: one operation in JSON, as in a batch. The
- * server's errors name paths within the transaction, so `withoutPath` rewrites them in the terms of the caller's
- * method.
+ * conditions become its compares (`change`). `transact` sends a transaction to `POST /txn`, with an idempotency key if
+ * it writes. A client with `stream` normally sends it as a "line" on its WebSocket instead: one operation in JSON, as
+ * in a batch. The server's errors name paths within the transaction, so `withoutPath` rewrites them in the terms of the
+ * caller's method.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -87,7 +87,10 @@ function explainer(api: Api, txn: Txn, { signal, timeoutMs }: CallOptions): (err
   return (error) => findSumFacts(error, increments, (reads) => transact(api, reads, { signal, timeoutMs }));
 }
 
-/** The transaction as a command of a stream. A single operation is the shortest one. */
+/**
+ * Returns the transaction as a line, or null if it does not fit into one. A transaction that is only one operation is
+ * sent as that operation, which is shorter.
+ */
 function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult<ClientEntry>>["line"] {
   const { success = [], ...others } = fieldsOf(txn);
   const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);

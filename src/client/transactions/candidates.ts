@@ -27,8 +27,12 @@ export interface Candidate {
 }
 
 /**
- * Returns the first result if the other token could have made the whole run. That token could also undo the run's writes, so its
- * receipt gives it no new power. Returns undefined if the run has nothing in common with any candidate, and throws in between.
+ * Compares the keys that `run` has used with each candidate, and has three outcomes:
+ *
+ * - If only one candidate has keys in common with the run, and its token could have made the whole run, it returns
+ *   that result. That token could also undo the run's writes, so its receipt gives it no new power.
+ * - If the run has no key in common with any candidate, it returns undefined, and the run may commit.
+ * - Otherwise it throws `idempotency_key_reused`.
  */
 export async function firstResultAmong(
   candidates: readonly Candidate[],
@@ -37,7 +41,8 @@ export async function firstResultAmong(
   call: Call,
 ): Promise<{ readonly result?: unknown } | undefined> {
   const written = [...run.writes.keys()];
-  // The name of a range's compare begins with its first key.
+  // A run without writes is compared by its reads. In `compares`, the name of a range begins with its first key, so the
+  // test for a prefix works for ranges too.
   const used = written.length > 0 ? written : [...run.compares.keys()];
   const related: { readonly item: unknown; readonly isWhole: boolean }[] = [];
   for (const { revision, prefixes, item } of candidates) {

@@ -9,7 +9,10 @@ import type { Txn } from "../base/types.ts";
 import { type BatchResult, sendBatch } from "../keys/writing.ts";
 
 const defaultTimeoutMs = 60_000;
-/** A request with less time than its round trip would report a healthy store as unavailable. The signal ends it instead. */
+/**
+ * The least timeout that a request gets. With less time than its round trip, it would report a healthy store as
+ * unavailable. If the call's time is over sooner, the call's signal ends the request.
+ */
 const minRequestMs = 2000;
 
 /** The options of all requests of one call. The signal is aborted when its time is over, or the caller ends it. */
@@ -32,7 +35,8 @@ export async function inCall<Result>(options: CallOptions, run: (call: Call) => 
   try {
     return await outlive(run(call));
   } catch (error) {
-    // The requests know only the signal, and so take the end of the time for an abort.
+    // A request sees only the call's signal, so it can't tell whether the time is over or the caller has aborted. The
+    // code of its error is corrected here.
     const isEnded = error instanceof RaftError && end.isOver;
     const isVague =
       isEnded && (error.code === "aborted" || (error.code === "timeout" && options.signal?.aborted === true));
@@ -64,7 +68,10 @@ export class Commit {
     this.#idempotencyKey = api.nextKey();
   }
 
-  /** A client with the same rights may send it again, and gets the first results. */
+  /**
+   * Sends the commit, and retries it while a line fails temporarily. Another client with the same rights may send it
+   * again, and gets the results of the first attempt.
+   */
   async send(api: Api, call: Call): Promise<BatchResult[]> {
     const operations = this.#lines.map((txn) => ({ txn }));
     for (let attempt = 1; ; attempt += 1) {

@@ -2,10 +2,10 @@
  * Gives priority to a transaction or update that keeps losing conflicts.
  *
  * A commit succeeds only if no other one has changed its keys since its read. A caller whose round trip takes 200 ms
- * therefore loses to callers that need 10 ms every time. So after two losses it puts a "priority key" beside each
- * contested key, in the same request that reads those keys for its next run. Every commit has "guards", compares that
- * fail while another caller has a priority key there. If priority is free, the first request to arrive gets it, however
- * distant its sender is.
+ * therefore loses to callers that need 10 ms every time. So after two losses it puts a "priority key" beside each of up
+ * to 16 contested keys, in the same request that reads keys for its next run. The commits of transactions and updates
+ * have "guards", compares that fail while another caller has a priority key there. If priority is free, the first
+ * request to arrive gets it, however distant its sender is.
  *
  * Priority affects only which caller wins. The compares of the reads still protect each commit, so a priority key may
  * expire or be unavailable without harm. `optimistic.ts` and `update-queue.ts` use this module.

@@ -108,7 +108,7 @@ export class Receipt {
     return this.#own !== undefined && idOf(this.#own.key) !== idOf(this.#key);
   }
 
-  /** Whether the shared key has no result of another caller. */
+  /** Whether the shared key is missing or empty, and so holds no result of another caller. */
   get #isSharedFree(): boolean {
     return (this.#shared?.valueBytes ?? 0) === 0;
   }

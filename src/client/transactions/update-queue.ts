@@ -51,11 +51,14 @@ export interface Sharing {
   readonly settings: string;
 }
 
-/** By the route of the clients, and then by their settings and the key. */
+/** The queues, first by `Sharing.route`, and then by `Sharing.settings` and the updated key. */
 const queues = new WeakMap<object, Map<string, Queue>>();
 
 class Queue {
-  /** Why the store has not served the last sender. The callers behind it may run out of time without a request of their own. */
+  /**
+   * The message of the last sender's temporary error. The waiting callers may run out of time without having made a
+   * request, and add it to their own errors.
+   */
   failure: string | undefined;
   /** The callers that have proved to be alive since the last `rollCall`, by adding themselves again. */
   readonly callers = new Set<Caller>();
@@ -65,7 +68,7 @@ class Queue {
   joined = 0;
   size = 0;
 
-  /** Wakes all callers. Those whose requests were canceled do not come back. */
+  /** Empties `callers` and wakes them. Each one adds itself again, unless its request was canceled. */
   rollCall(): void {
     for (const caller of this.callers) caller.wake();
     this.callers.clear();

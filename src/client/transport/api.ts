@@ -1,8 +1,9 @@
 /**
  * The state of a client: its server, its session and its bookmark.
  *
- * Each `RaftClient` has one `Api`, through which all its calls go. It adds an idempotency key to each write, and passes
- * the request to `http.ts`, or to the `Pipeline` of a client with `stream`.
+ * Each `RaftClient` has one `Api`, through which it sends its calls, apart from watches and observers. The `Api` passes
+ * a request to `http.ts`, or to the `Pipeline` of a client with `stream`. `write` and `writeNow` add an idempotency
+ * key.
  *
  * It also keeps the "bookmark", the latest position in the group's log that a response has shown. Stale reads send it
  * along, so that even a follower returns a state with this client's own writes. Some results arrive without a bookmark,
@@ -44,7 +45,7 @@ export class Api {
    * not report that as a loss. `done` rejects unless that call has ended the lease or the place.
    */
   readonly onRelease = new Set<(released: Released, done: Promise<unknown>) => void>();
-  /** The number of reads in flight that will return a bookmark for such writes. */
+  /** The number of reads in flight that were made linearizable because of `needsBookmark`. */
   #marking = 0;
   /** Empty for none. */
   readonly #session: string;

@@ -63,8 +63,9 @@ export const connectOptions = "url token group partitions fetch timeoutMs attemp
 );
 
 /**
- * Whether the options leave the store open. A `url` that is undefined or misspelled was meant for another store, and a `token`
- * for fewer rights than the Worker has in its own.
+ * Whether the options name no store, so that a Worker may use its own. A `url` that is undefined or misspelled was
+ * meant for another store. A `token` was meant to give fewer rights than the Worker has in its own store. So both count
+ * as naming one.
  */
 export function namesNoStore(options: ConnectOptions): boolean {
   const names = Object.keys(checked(options, connectOptions));

@@ -46,7 +46,10 @@ const missingBinding =
 export const fetchDefault: Fetch = (input, init) =>
   isWorkerd() ? withoutStore(missingBinding, input, init) : fetch(input, init);
 
-/** Requests, watches and streams all report an error in the format of the API, and do not retry this one. */
+/**
+ * Returns an error as a response in the format of the API. Requests, watches and streams all report such a response,
+ * and do not retry this code.
+ */
 function refusal(message: string): Response {
   return Response.json({ error: { code: "invalid_parameter", message, ambiguous: false } }, { status: 400 });
 }

@@ -1,10 +1,12 @@
 /**
  * Sends requests to the HTTP API, and retries them where that is safe.
  *
- * Every call of the client that is not on a WebSocket ends in `request`. It repeats an attempt after a temporary error
- * until the call's time is over, but only if a repetition is harmless or the attempt certainly had no effect. Once an
- * attempt of a write may have taken effect, each later error of the call is marked as `ambiguous`. A response may also
- * come from a proxy or a sign-in page, so the errors here distinguish those from the store's own.
+ * The client's `Api` sends its HTTP requests through `request`. That repeats an attempt after a temporary error until
+ * the call's time is over, but only if a repetition is harmless or the attempt certainly had no effect. Once an attempt
+ * of a write may have taken effect, each later error of the call is marked as `ambiguous`. `RaftAdmin` and streams of
+ * events use `fetchOnce` instead, without these retries.
+ *
+ * A response may also come from a proxy or a sign-in page, so the errors here distinguish those from the store's own.
  */
 
 import { invalid } from "../base/arguments.ts";
@@ -55,7 +57,10 @@ export interface Server {
   /** Whether the caller gave no address, binding or `fetch`. */
   readonly isDefault?: boolean;
   readonly timeoutMs: number;
-  /** Whether the `timeoutMs` in a binding's props replaces the field above. */
+  /**
+   * True for a client that uses a service binding, and got no `timeoutMs`. If the binding's configuration (its `props`)
+   * has a `timeoutMs`, that applies in place of the default. See `bindingTimeoutHeader`.
+   */
   readonly usesBindingTimeout?: boolean;
   /** The maximum number of attempts of a call. */
   readonly attempts: number;
@@ -79,7 +84,10 @@ export interface ApiRequest {
   readonly repeatable: boolean;
   /** Whether the client's `cache` applies. */
   readonly isCacheable?: boolean;
-  /** How long the server waits on purpose. */
+  /**
+   * How long the server may delay its response on purpose, as in the wait for a lock. It is added to the default
+   * timeout.
+   */
   readonly waitMs?: number | undefined;
   /**
    * Set it for a request whose effect the caller undoes after an abort. Closing the connection would not stop the

@@ -1,22 +1,23 @@
 /**
  * Numbers the idempotency keys of all clients of a program, because the store keeps successive keys in one row.
  *
- * The client gives each write an idempotency key, which the store must remember. A random key for each write would cost
- * a row each. So the keys of a "series" share a random name and count up, as in `NAME-1` and `NAME-2`.
+ * To retry a write safely, the client gives it an idempotency key, which the store must remember. A random key for each
+ * write would cost a row each. So the keys of a "series" share a random name and count up, as in `NAME-1` and `NAME-2`.
  */
 
 import { toHex } from "../base/bytes.ts";
 import type { Server } from "./http.ts";
 
 /**
- * The server hashes the keys of a named token, which hides their numbers. Since 0.5.0 it leaves the number of a key of this form
- * outside the hash. A retry at an earlier release would miss such a key, and write again. So a client uses the form only
- * after a response with `keyRunsHeader`, which the server sends once `RAFT_FORMAT` rules out those releases.
+ * Matches a key of the form `NAME.run-1`. For a created token or a JWT, the server hashes each idempotency key,
+ * which hides its number. Since 0.5.0 it leaves the number of this form outside the hash. If a retry reached an earlier
+ * release, that would not find the key, and would write again. So a client uses the form only after a response with
+ * `keyRunsHeader`, which the server sends once `RAFT_FORMAT` rules out those releases.
  */
 export const runKey = /^([\da-f]{24}\.run)(-[1-9]\d{0,8})$/;
 export const keyRunsHeader = "x-raft-key-runs";
 
-/** The store reads no longer number. */
+/** The greatest number that the store recognizes in a key. After it, a series continues under a new name. */
 const maxNumber = 999_999_999;
 const maxSeries = 1000;
 

@@ -16,9 +16,10 @@ const burstChars = 64 * 1024;
 const pongTimeoutMs = 15_000;
 
 /**
- * At most one `ping` is outstanding, and it acknowledges only the data that the node sent before the previous one. The
- * node sees only the time of the latest `ping`. So data is followed by a series of pings with doubling intervals, and a
- * waiting node soon sees two of them.
+ * Decides when to send the pings of one connection. The next `ping` is sent only after the `pong` for the last one. So
+ * it proves that the client has read what the node sent before the previous `ping`, and the latest data takes two pings
+ * to acknowledge. The node sees only the time of the latest `ping`. So data is followed by a series of pings with
+ * doubling intervals, and a waiting node soon sees two of them.
  */
 export class Pinger {
   readonly #send: (text: string) => void;
@@ -27,7 +28,7 @@ export class Pinger {
   #state: "idle" | "asking" | "received" | "stopped" = "idle";
   #timer: ReturnType<typeof setTimeout> | undefined;
   #delayMs = idleMs;
-  /** Read since the last `ping`. */
+  /** The number of characters that were read since the last `ping`. */
   #chars = 0;
   #isSilent = false;
 

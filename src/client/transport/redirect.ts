@@ -3,7 +3,10 @@
 /** Names the method of a request that follows redirects. The server refuses it if it arrives with another one. */
 export const methodHeader = "x-raft-method";
 
-/** Returns a redirect that would turn the request into a GET, because the response to that could look like a success. */
+/**
+ * Sends a request, and follows a redirect if that keeps the method. A redirect that would turn the request into a GET
+ * is returned to the caller, because the response to the GET could look like a success.
+ */
 export async function fetchWithSameMethod(
   send: (init: RequestInit) => Promise<Response>,
   init: RequestInit,

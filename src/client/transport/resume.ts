@@ -1,9 +1,9 @@
 /**
- * Reads a stream of messages, and reconnects after each failure.
+ * Reads a stream of messages, and reconnects after each temporary failure.
  *
- * Watches and observers of elections wrap their connections in `resume`, so that their readers never see an outage.
- * They provide the function that opens a connection at the right position, and this module decides when to retry and
- * when to give up.
+ * Watches and observers of elections wrap their connections in `resume`, so that once they have started, an outage does
+ * not end them. They provide the function that opens a connection at the right position, and this module decides when
+ * to retry and when to give up.
  */
 
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
@@ -42,7 +42,8 @@ export async function* resume<Message>(
         if (end.isOver) break;
         // Only the decoding of messages throws other errors.
         failure = error instanceof RaftError ? error : unexpected(false, error);
-        // A program may watch for months, so it waits for the end of its account's limit.
+        // A limit of the Cloudflare account does not end a stream that has started. A program may watch for months, so
+        // it waits until the limit is lifted.
         if (!isTransient(failure) && !(hasBegun && isOfAccount(failure))) throw failure;
       }
       await pause(backoffMs(retries, firstPauseMs, maxPauseMs), signal);
@@ -55,8 +56,8 @@ export async function* resume<Message>(
 }
 
 /**
- * The server's time for the first opening of a stream. It ends before the caller's `timeoutMs`, of which a WebSocket may have
- * used half, so that the caller gets the server's reason.
+ * Returns the `timeout` for the first request of a stream of events. It is shorter than the caller's `timeoutMs`, so
+ * that the caller gets the server's error. An attempt to open a WebSocket may already have used half of that time.
  */
 export function firstTimeout(timeoutMs: number): Query {
   return { timeout: `${Math.ceil(Math.min(10_000, Math.max(2000, 0.4 * timeoutMs)))}ms` };

@@ -82,7 +82,8 @@ async function dialed(
   const url = address.replace(/^http/i, "ws");
   const socket = server.token() ? new Opened(url, { headers: headersOf(server, {}) }) : new Opened(url);
   return await new Promise((resolve, reject) => {
-    // At once: in Deno the first message can follow before anything that waits for this promise runs.
+    // `read` adds its listeners within this event, because in Deno the first message can arrive before the code that
+    // awaits this promise runs.
     socket.addEventListener("open", () => resolve(read(socket)));
     socket.addEventListener("error", reject);
     signal.addEventListener("abort", () => {

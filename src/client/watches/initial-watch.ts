@@ -74,7 +74,10 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
   private readonly options: WatchOptions & CallOptions;
   private readonly end: Limit;
   private readonly messages: Feed;
-  /** A checksum of the group and the keys. If a route chooses other keys after a reconnect, the reader must start over. */
+  /**
+   * A checksum of the group and the watched keys, with which each id begins. If the reader resumes with an id of a
+   * watch of other keys, the checksums differ, and it starts over.
+   */
   private readonly scope: string;
   /** The position of the reader, as the id of a plain watch. Undefined if it must start over. */
   private after: string | undefined;

@@ -35,7 +35,10 @@ export type WatchResponseOptions<Value, Watched = InitialWatchOptions, Key = str
 
 /** Some proxies close a connection that is silent for 30 seconds. A write also reveals that the browser has left. */
 const keepAliveMs = 15_000;
-/** A browser that takes nothing in so many of these intervals may have left unnoticed. If it is still there, it reconnects. */
+/**
+ * The stream ends if the browser reads nothing for this many intervals of `keepAliveMs`, because it may have left
+ * unnoticed. If it is still there, it reconnects.
+ */
 const maxUntakenIntervals = 8;
 /** How long the browser waits before it reconnects. */
 const retryMs = 1000;
@@ -90,7 +93,7 @@ export async function watchResponse<Value>(
   try {
     // A visitor can send any `Last-Event-ID`, and a replay from it would name keys that were deleted before the visit.
     const watch = await source.watch({ ...watched, initial: true, after: undefined, signal: end.signal });
-    // The client has refused it by now, but a collection accepts it.
+    // The client's own `watch` refuses an empty prefix, but a collection's accepts it.
     if ("prefix" in watched && watched.prefix === "") warn(emptyPrefix);
     const next = async (): Promise<string | null> => {
       const message = (await watch.next()) as Message<Value> | null;
