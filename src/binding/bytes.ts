@@ -28,7 +28,7 @@ export function valueFrom(value: unknown): Uint8Array {
   throw new ApiError("too_large", `A value must be at most ${maxValueBytes} bytes long. ${largeValueAdvice}`);
 }
 
-/** Also reads a stream to its end, up to the maximum size of a value. */
+/** Like `bytesFrom`, but also reads a stream to its end, up to the maximum size of a value. */
 export async function gatheredBytes(value: unknown, memory: RequestMemory): Promise<Uint8Array | undefined> {
   if (!(value instanceof ReadableStream)) return bytesFrom(value);
   return await readStream(value as ReadableStream<Uint8Array>, "The stream ended early or could not be read.", memory);

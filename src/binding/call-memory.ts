@@ -28,8 +28,8 @@ const entryBytes = 600;
 const freeBytes = 4 * smallBytes;
 
 /**
- * Enough for two keys and some options. Up to this size, the open call also counts the later copies of its arguments.
- * For longer content, it waits for that memory in `withMemoryFor`.
+ * Arguments up to this size, which is enough for two keys and some options, count with all their later copies as soon
+ * as the call begins. A call with longer arguments waits for the memory of the copies in `withMemoryFor`.
  */
 const maxShortContentBytes = 6000;
 /** The estimated bytes for each character of an argument that has arrived. V8 uses either one or two. */
@@ -50,7 +50,8 @@ function argumentsBytes(given: readonly unknown[]): number {
 }
 
 /**
- * Runs a call with a store whose large answers count until the call returns. Throws `overloaded` if too many are open.
+ * Runs a call, and counts it among the open requests. `work` gets a store whose large answers from nodes stay reserved
+ * until the call returns. Throws `overloaded` if too many requests are open.
  *
  * @param given all arguments of the call. They have arrived, so they cannot wait for memory
  */
@@ -71,8 +72,9 @@ export async function holdingAnswers<Value>(
 }
 
 /**
- * Waits for the memory of a result, which RPC needs as objects all at once. Throws `overloaded` if a read has waited in vain. A
- * write has taken effect, so it gets its result all the same, unless no isolate could hold that.
+ * Waits for the memory of a result, which RPC needs as objects all at once. If none becomes free in time, a read throws
+ * `overloaded`. A write has already taken effect, so it returns its result all the same, unless that exceeds the whole
+ * budget.
  */
 export async function reserveResult({ target }: StoreClient, bytes: number, isWritten = false): Promise<void> {
   if (bytes <= freeBytes || !(target.memory instanceof RequestMemory)) return;

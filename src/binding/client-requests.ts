@@ -66,7 +66,7 @@ function bindingApp(): ApiApp {
     });
 }
 
-/** A client that names no group uses that of the props, or its partitions. */
+/** If the client has named no group, inserts the group of the props into the path, or into the name of a partition. */
 function withGroup(request: Request, group: unknown): Request {
   const { url } = request;
   if (url.startsWith(`${root}groups/${partitionMark}`)) {

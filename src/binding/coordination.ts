@@ -25,7 +25,7 @@ export type QueueKind = "locks" | "elections";
 
 const defaultTtlMs = 60_000;
 const minTtlMs = 1000;
-/** The platform may end an invocation that waits longer. */
+/** The longest wait for a lock or an election. The platform may end an invocation that waits longer. */
 const maxWaitMs = 10 * 60 * 1000;
 const nothing = new Uint8Array(0);
 

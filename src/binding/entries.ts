@@ -10,7 +10,10 @@ export function textFromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** Copies the bytes, because those of the item belong to the whole response, which would be sent with them. */
+/**
+ * Converts an item, with copies of its bytes. The item's own bytes are views of the node's whole response, and RPC
+ * would send all of that.
+ */
 export function entryOf(item: Item): types.Entry {
   const { key, value, valueBytes, contentType, metadata, createRevision, modRevision, version, lease } = item;
   return {

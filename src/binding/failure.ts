@@ -4,9 +4,9 @@ import { ApiError, bindingTerms, type ErrorCode, internalError } from "../cluste
 import { SentWrites } from "../cluster/client/sent-writes.ts";
 
 /**
- * The error that a binding throws. If the caller's compatibility date is 2026-04-21 or later, it receives an `Error` with
- * this name, message and properties (tried in workerd on 2026-11-21). With an older date it receives only the message, so
- * that begins with the code.
+ * The error that a binding throws. If the caller's compatibility date is 2026-04-21 or later, it receives an `Error`
+ * with this name, message and properties (tried in workerd on 2026-11-21). With an older date it receives only the
+ * message, which therefore begins with the code.
  */
 export class RaftError extends Error {
   override readonly name = "RaftError";

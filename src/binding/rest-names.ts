@@ -13,14 +13,17 @@ import { ApiError } from "../cluster/base/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";
 
-/** No field has a longer name, and to translate one takes memory for each of its letters. */
+/** Longer names are not translated. No valid field has one, and the translation takes memory for each letter. */
 const maxNameLength = 100;
 /** More than the deepest transaction has. */
 const maxLevels = 500;
 /** Fields whose values are names of fields. */
 const fieldsWithNames: readonly string[] = ["target", "sort"];
 
-/** The names that differ in more than their case. An object with a member `then` would count as a promise. */
+/**
+ * The names that differ in more than their case. The binding can't use `then`, because an object with such a member
+ * would count as a promise.
+ */
 const restNames: ReadonlyMap<string, string> = new Map([
   ["success", "then"],
   ["failure", "else"],
@@ -75,7 +78,10 @@ export function argumentFields(argument: unknown, known: readonly string[]): Fie
   return new Fields(toRestNames(argument), "", known, callerWording);
 }
 
-/** Adds to the caller's options. Text or bytes in their place would get a field for each byte, so they are left to be refused. */
+/**
+ * Returns the caller's options with more fields. If the caller has passed text or bytes as options, a spread would
+ * create a field for each byte. So those are returned unchanged, and the later validation refuses them.
+ */
 export function withOptions<Options extends object>(options: Options, more: object): Options {
   return (bytesFrom(options)?.length ?? 0) > 0 ? options : { ...options, ...more };
 }

@@ -49,7 +49,7 @@ export class RaftWatch extends RpcTarget {
         return message === undefined ? null : messageOf(message, this.watch.id);
       });
     const taken = this.last.then(take);
-    // Without its message, which would stay in memory until the next call.
+    // `last` must not resolve with the message, which would then stay in memory until the next call.
     this.last = taken.then(
       () => undefined,
       () => undefined,
@@ -76,7 +76,7 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
   const isSeen = from !== undefined && fields.has("after") && read.consistency !== "stale";
   const { key, rangeEnd } = readSpan(fields);
   const watch = await openWatch(store.cluster, store.target, {
-    // They can be views of large buffers.
+    // The keys are copied, because they can be views of large buffers, which the watch would retain.
     key: key.slice(),
     rangeEnd: rangeEnd?.slice() ?? null,
     ...read,

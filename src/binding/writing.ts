@@ -74,7 +74,9 @@ function putResultOf({ result, revision }: KeyWrite<"put">): types.PutResult {
   return { revision, created, createRevision, modRevision, version, lease, previous };
 }
 
-/** Takes all pages. Each has an idempotency key of its own, as with the client. */
+/**
+ * Copies or moves keys, one page after another. Each page has an idempotency key of its own, as in the client's `copy`.
+ */
 export async function copy(
   store: StoreClient,
   moves: boolean,
