@@ -23,7 +23,7 @@ export interface AuthStorage {
   increment(key: string, ttl: number): Promise<number>;
 }
 
-/** The limit of the store. */
+/** The longest key that the store accepts. */
 const maxKeyBytes = 2048;
 const hashed = "sha256:";
 

@@ -25,7 +25,7 @@ export interface RateLimitOptions<App extends Env> extends Pick<LimitOptions, "w
   readonly failOpen?: boolean | ((c: Context<App>, error: RaftError) => boolean | Promise<boolean>);
 }
 
-/** Longer than a usual failover. */
+/** The default of `timeoutMs` with `failOpen`. It is longer than a usual failover. */
 const failOpenMs = 3000;
 
 /**

@@ -6,7 +6,10 @@ import { workersModule } from "../client/base/runtime.ts";
 
 type Bindings = Readonly<Record<string, unknown>>;
 
-/** Each call looks a name up, because Nitro creates its drivers before it has bindings. */
+/**
+ * Returns the binding, or for a name an object that stands in for it. That object looks the name up for each request,
+ * because Nitro creates its drivers before it has bindings.
+ */
 export function bindingOf(given: string | RaftBinding): RaftBinding {
   if (isBinding(given)) return given;
   if (typeof given !== "string") throw invalid("`binding` must be a service binding or its name.");
@@ -14,7 +17,8 @@ export function bindingOf(given: string | RaftBinding): RaftBinding {
     async fetch(input, init) {
       const found = await lookUp(given);
       if (isBinding(found)) return await found.fetch(input, init);
-      // The client would retry an exception, and report that a write may have taken effect.
+      // This returns an error response instead of throwing. After an exception, the client would retry, and report that
+      // a write may have taken effect.
       const message = `There is no service binding ${given}. Check the Wrangler configuration, and that Nitro has the preset cloudflare_module.`;
       return Response.json({ error: { code: "invalid_parameter", message, ambiguous: false } }, { status: 400 });
     },
