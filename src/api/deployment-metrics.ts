@@ -29,7 +29,7 @@ const ofGroups: Gauges<SurveyedGroup> = {
   cost_month_dollars: ["The cost of 30 days at this month's rate, without duration.", ({ cost }) => cost?.month.total],
 };
 
-/** Those of a node's own metrics that stay valid while it is idle. */
+/** The gauges for a node that was not asked for its metrics. They are those that stay valid while a node is idle. */
 const ofSummaries: Gauges<NodeSummary> = {
   quiescent: ["1 while the group is idle.", ({ quiescent }) => quiescent],
   store_bytes: ["The used size of the node's storage.", ({ store }) => store?.bytes],

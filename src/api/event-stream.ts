@@ -66,7 +66,8 @@ export function eventStreamResponse(
     if (isGivenUp) stop();
   }, keepAliveMs);
   body.endWith(request.signal);
-  // Not in the loop, which would keep the events in memory while it waits for the client.
+  // This is a function of its own, because a variable in the loop would retain the events while it waits for the
+  // client.
   const send = (step: IteratorResult<readonly ServerSentEvent[], void>): Promise<void> => {
     if (step.done === true) return isGivenUp ? Promise.resolve() : body.close();
     return body.send(step.value.length === 0 ? comment : step.value.map(textOf).join(""));
@@ -76,7 +77,8 @@ export function eventStreamResponse(
     await body.send(`retry: ${retryMs}\n\n`);
     try {
       while (!end.signal.aborted) await events.next().then(send);
-      // A client that is still there has taken the events that waited.
+      // If the client was given up but is still there, it has by now taken the waiting events, and gets this error
+      // next.
       if (isGivenUp) {
         throw new ApiError("unavailable", "The client has read nothing for two minutes. Resume the stream.");
       }
@@ -89,14 +91,17 @@ export function eventStreamResponse(
 }
 
 /**
- * `EventSource` and its emulations send exactly this. They reconnect whenever a stream ends, but never after a status
- * other than 200 (HTML Standard, section 9.2.3).
+ * Whether the request comes from `EventSource` or one of its emulations, which send exactly this `Accept` header. They
+ * reconnect whenever a stream ends, but never after a status other than 200 (HTML Standard, section 9.2.3).
  */
 export function isEventSource(headers: Headers): boolean {
   return headers.get("accept") === "text/event-stream" && headers.get("upgrade") === null;
 }
 
-/** Whether the client of a long request wants its outcome as an event. The comments before it reveal a closed connection. */
+/**
+ * Whether the client of a long request wants its outcome as an event. The Worker can then send comments during the
+ * wait, and so notices a closed connection.
+ */
 export function acceptsEvents(headers: Headers): boolean {
   return headers.get("accept")?.includes("text/event-stream") === true;
 }

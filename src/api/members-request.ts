@@ -97,7 +97,7 @@ export async function readGroup(request: Request): Promise<{
   const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
   const given = { keepRevisions, keepMs, maxBytes: positive(fields, "max_bytes", minStoreBytes) };
   const changeSettings = (before: GroupSettings): GroupSettings => {
-    // One way to limit the history replaces the other.
+    // The history is limited either by revisions or by time. So if the body sets one of the two, the other is dropped.
     const kept: Partial<typeof given> =
       (keepRevisions ?? keepMs ?? null) === null ? before : { maxBytes: before.maxBytes };
     const settings = Object.entries(given).map(([name, value]) => {

@@ -33,7 +33,8 @@ export class RequestCounter {
     if (c.env.RAFT_COUNT_REQUESTS !== true) return;
     const labels = { ...labelsOf(c), ...(this.isOfBinding && { token: "_binding" }) };
     addCount(this.series, { ...labels, status: c.res.status, count: 1 }, maxSeries);
-    // The platform may have ended the request that was to send.
+    // Another request is waiting to send the counts. If it is a whole period late, the platform has probably ended it,
+    // and this request takes over.
     if (Date.now() < this.sendsAtMs + sendAfterMs) return;
     this.sendsAtMs = Date.now() + sendAfterMs;
     const sent = this.send(c);
@@ -50,7 +51,10 @@ export class RequestCounter {
   }
 }
 
-/** A caller can't choose a label that it has no right to. The names in JSON Web Tokens are many, and personal. */
+/**
+ * Returns the labels of a request. The group is named only if the caller may use it, so that a caller can't invent
+ * labels. The holders of JSON Web Tokens share the label `_user`, because their names are many, and personal.
+ */
 function labelsOf({ req: { raw, path } }: ApiContext): Pick<RequestCount, "group" | "token"> {
   if (!isAuthorized(raw)) return { group: "", token: "_none" };
   const access = callerOf(raw);

@@ -98,7 +98,10 @@ interface Step {
    * revision to read.
    */
   readonly command?: Uint8Array;
-  /** Whether this read may be a repetition, so that the result of `command` may be that of its first attempt. */
+  /**
+   * Whether the client may have sent this read over an earlier connection. The result of `command` may then be that of
+   * the first attempt, and the read must use its revision.
+   */
   readonly isPinned?: boolean;
 }
 

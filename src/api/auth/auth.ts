@@ -77,7 +77,8 @@ export class Authorizer {
       }
       return await asOpenRequest(request.url + jwt, () => authorizeJwt(jwt, settings));
     }
-    // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
+    // An open server needs no token, so it ignores a credential that is meant for another deployment. But a mistyped
+    // token of its own must not get all rights.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {
       throw unauthorized("This token is invalid, or belongs to another API.");
     }
@@ -116,7 +117,8 @@ export function apiToken({ API_TOKEN }: Pick<Env, "API_TOKEN">): string | undefi
   const token = typeof secret === "string" ? secret.trim() : undefined;
   if (token !== undefined && !controlCharacter.test(token)) return token === "" ? undefined : token;
   const message = token === undefined ? notText : unusable;
-  // Also for the log, because clients see this error first. The secret itself stays out of both.
+  // The message is logged too, because otherwise only clients would see it. Neither the log nor the error contains the
+  // secret.
   // oxlint-disable-next-line eslint/no-console
   console.error(JSON.stringify({ event: "unusable_token", message }));
   throw new ApiError("no_token_configured", message);
@@ -178,7 +180,10 @@ const unusable =
 const notText =
   "API_TOKEN is not text, so no client can be authorized. A binding to Secrets Store is not supported. Remove API_TOKEN " +
   "from the Worker's configuration, and set it as a secret: npx wrangler secret put API_TOKEN";
-/** The developer has no token to set, but can use another host name. */
+/**
+ * The refusal by an open server. It does not advise setting a token, because the developer can use another host name
+ * instead.
+ */
 const localOnly =
   "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +
   "pages. RAFT_ACCESS.origins in the Worker's configuration admits other origins.";

@@ -1,9 +1,9 @@
 /**
  * Records the caller of a request and its actions, for its route, its error and the audit log.
  *
- * The middleware in `base-app.ts` authorizes a request once, and stores the caller's rights here with `setCaller`.
- * Routes and the error handler get them with `callerOf`. The module also decides which requests count as
- * administration, and writes their lines of the audit log.
+ * A request is authorized once, by the middleware in `base-app.ts` or, for etcd's API, by `etcd/routes.ts`. Both store
+ * the caller's rights here with `setCaller`. Routes and the error handler get them with `callerOf`. The module also
+ * decides which requests count as administration, and writes their lines of the audit log.
  */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
@@ -17,7 +17,10 @@ import { memoryOf } from "../body/request-memory.ts";
 /** The rights of each authorized request. The value is undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
-/** Every authenticated request passes here. During maintenance, only the holder of `API_TOKEN` passes freely. */
+/**
+ * Records the rights of an authorized request. During maintenance, it throws for a caller with limited rights, unless
+ * the request may belong to a running `once`.
+ */
 export function setCaller(request: Request, env: Env, access: Access | undefined): void {
   if (access !== undefined) refuseRequestInMaintenance(env, request);
   callers.set(request, access);
@@ -35,8 +38,9 @@ const writingKeys =
   /^(?:kv|txn|batch|stream|leases|locks|elections|limits|v3\w*\/(?:kv\/(?:put|deleterange|txn|lease)|lease|lock|election))(?=\/|$)/;
 
 /**
- * Logs a direct write to the system group, whose keys are the records of tokens and users. The commands on a stream
- * pass no route, so the opening of the stream is logged instead.
+ * Logs a direct write to the system group, whose keys are the records of tokens and users. A client can also write over
+ * the WebSocket of `GET /stream`. Its commands go straight to the leader without passing this code, so the request that
+ * opens the WebSocket is logged instead.
  */
 function logSystemWrite({ method, url }: Request): void {
   const { pathname } = new URL(url);
@@ -76,7 +80,9 @@ export function unauthorized(message = "This API requires the header Authorizati
   return new ApiError("unauthorized", message, { headers: { "www-authenticate": 'Bearer realm="durable-raft"' } });
 }
 
-/** The resources whose changes are everyday work, or have log lines of their own. A change of any other is logged. */
+/**
+ * The paths whose writes do not count as administration, because they are everyday work or have log lines of their own.
+ */
 const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|limits|tokens)(?:\/|$)|^sessions$/;
 /** The query parameters that the audit log may show, because they never contain a key. */
 const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run", "backup"];
@@ -86,7 +92,10 @@ export function isAdministration(method: string, rest: string): boolean {
   return method === "GET" || method === "HEAD" ? rest === "export" : !unlogged.test(rest);
 }
 
-/** Failed acts are logged too, because an error may be ambiguous. */
+/**
+ * Writes the line of the audit log for a request. A failed request is logged too, because it may still have taken
+ * effect.
+ */
 export function logAdministration(request: Request, group: string, status: number, unnamedCaller?: string): void {
   const { pathname, searchParams } = new URL(request.url);
   const parameters = [...searchParams].filter(([name]) => loggedParameters.includes(name));

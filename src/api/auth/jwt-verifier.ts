@@ -28,7 +28,7 @@ export interface JwtProvider {
 const families = ["RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => `${family}${bits}`));
 const algorithms = [...families, "EdDSA", "Ed25519"];
 const keysTimeoutMs = 3000;
-/** The pause before an unknown key is fetched again. */
+/** If a token names an unknown key, the provider's keys are fetched again, but at most once within this time. */
 const keysPauseMs = 5000;
 const clockToleranceSeconds = 5;
 
@@ -66,7 +66,10 @@ export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<
   };
 }
 
-/** Several keys match if the provider repeats an id, or if the token names none. Throws any other error again. */
+/**
+ * Tries each key if `cause` says that several match the token. That happens if the provider has given two keys the same
+ * id, or if the token names no key. Any other `cause` is thrown again.
+ */
 async function verifyWithEach(jwt: string, options: JWTVerifyOptions, cause: unknown): Promise<JWTVerifyResult> {
   if (!(cause instanceof errors.JWKSMultipleMatchingKeys)) throw cause;
   for await (const key of cause) {

@@ -115,7 +115,10 @@ export function readJwtSettings(fields: Readonly<Record<string, unknown>>): JwtS
   return { jwks: readAddress(jwks), issuer, audience: audiences, audienceClaim, rules: rules.map(readRule) };
 }
 
-/** An attacker that can change the keys in transit could sign any token. */
+/**
+ * Reads the address of the provider's keys. It must be HTTPS or on this machine, because an attacker that can replace
+ * the keys in transit could sign any token.
+ */
 function readAddress(jwks: unknown): URL {
   const url = typeof jwks === "string" ? URL.parse(jwks) : null;
   const isLocal = url?.hostname === "localhost" || url?.hostname === "127.0.0.1";

@@ -34,7 +34,7 @@ export function readRights(body: unknown): Rights {
   return changed({ name, role, ...unlimited }, fields);
 }
 
-/** The same rights, except for what the body names. */
+/** Returns a token with the changes of a request's body. A field that the body leaves out keeps its value. */
 export function changeRights<Before extends Rights>(before: Before, body: unknown): Before {
   return { ...before, ...changed(before, fieldsOf(body, "", rightsFields)) };
 }

@@ -38,9 +38,10 @@ const startOfText = /^[{["\s\0\xef\xfe\xff]/;
 const [entryBytes, maxCountedEntries] = [200, 256];
 
 /**
- * The whole body as text. The limit holds for the decompressed bytes, too.
+ * Returns the whole body as text. The limit holds for the decompressed bytes, too.
  *
- * @param builtBytesOf the memory of what the request builds from the text. A short body can describe much work.
+ * @param builtBytesOf estimates the memory of the objects that the request builds from the text, which can be large
+ * even for a short body
  */
 export async function readText(request: Request, limit: BodyLimit, builtBytesOf = objectBytes): Promise<string> {
   const isDeflate = declaresDeflate(request.headers);
@@ -66,7 +67,10 @@ export interface NumberedLine {
 
 const notBlank = /\S/g;
 
-/** The lines that are not blank. Undefined if there are more than `maxLines`, which is known before the rest is divided. */
+/**
+ * Returns the lines that are not blank. Returns undefined as soon as there are more than `maxLines`, without splitting
+ * the rest.
+ */
 export function linesOf(text: string, maxLines: number, lineEnd: "\n" | "\r" = "\n"): NumberedLine[] | undefined {
   const lines: NumberedLine[] = [];
   const endCode = lineEnd.charCodeAt(0);
@@ -116,7 +120,7 @@ export function decodeText(bytes: Uint8Array, contentType = ""): string {
   for (const encoding of unicode === "utf-8" ? candidates : [unicode]) {
     const text = decodeAs(encoding, bytes);
     if (text === undefined) continue;
-    // Two files with a mark each may have been joined.
+    // A body that was joined from two files can begin with several byte order marks.
     if (!text.includes("\0")) return text.replace(/^\uFEFF+/, "");
     throw new ApiError("invalid_body", "The body must be UTF-8, but contains NUL bytes.");
   }

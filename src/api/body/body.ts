@@ -2,9 +2,9 @@
  * Reads the bodies of requests up to a limit.
  *
  * The routes call `readBody` for a value, and `body-text.ts` builds on it for JSON. All requests of an isolate share
- * 128 MB, so a limit for each body is not enough: every body also reserves its memory from a common budget
- * (`request-memory.ts`), and may have to wait for it. A body is "short" up to `smallBytes`, which is 16 KiB. Short
- * bodies have a part of the budget to themselves, so they never wait behind long ones.
+ * 128 MB, so a limit for each body is not enough. Unless it is tiny, a body also reserves its memory from a common
+ * budget (`request-memory.ts`), and may have to wait for it. A body is "short" up to `smallBytes`, which is 16 KiB.
+ * Short bodies have a part of the budget to themselves, so they don't wait behind long ones.
  */
 
 import { maxValueBytes } from "../../kv/limits.ts";
@@ -81,7 +81,7 @@ export function refuseCompression(headers: Headers): void {
   );
 }
 
-/** Refuses a body that would have no effect, because the client expects one. */
+/** Throws if the request has a body. The route would ignore it, although the client expects it to have an effect. */
 export async function refuseBody(request: Request, message: string): Promise<void> {
   const bytes = await readBody(request);
   if (bytes.length > 0) throw new ApiError("invalid_body", message);

@@ -25,8 +25,9 @@ const sliceBytes = 2048;
 const slicesPerPause = 32;
 
 /**
- * The platform's stream has no back pressure: it expands at once whatever is written to it (workerd 1.20261023). So it gets the
- * next slice only when a read has found it empty: the read has not filled its buffer, or still waits after a pause.
+ * Yields the decompressed bytes. The platform's stream has no back pressure: it expands at once whatever is written to
+ * it (workerd 1.20261023). So the next slice is written only when a read has shown the stream to be empty. That is the
+ * case if the read has not filled its buffer, or if it is still pending after a pause.
  */
 export async function* decompress(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -37,7 +38,7 @@ export async function* decompress(
   const [reader, writer] = [chunkReader(readable), writable.getWriter()];
   const read = (): Promise<Uint8Array | undefined> => {
     const chunk = reader.read().catch(() => unreadable(damaged));
-    // It may fail while this waits for input.
+    // The read may fail while this function waits for input, which must not cause an unhandled rejection.
     chunk.catch(() => undefined);
     return chunk;
   };
@@ -45,7 +46,7 @@ export async function* decompress(
   try {
     for await (const slice of slicesOf(chunks)) {
       if (slice.length > reservedBytes) await memory?.reserveBuffer(maxExpansion * (reservedBytes = slice.length));
-      // An error also fails the read.
+      // An error of the write is ignored, because the pending read reports it too.
       const written = writer.write(slice).catch(() => undefined);
       slices += 1;
       for (let isEmpty = false; await settlesFirst(next, written, isEmpty); next = read()) {
@@ -64,7 +65,10 @@ export async function* decompress(
   }
 }
 
-/** This stream has no back pressure either, and would keep all that a slow reader has not taken. */
+/**
+ * Yields the chunks as gzip. `CompressionStream` has no back pressure either, and would buffer all that a slow reader
+ * has not taken. So the next chunk is written only when the output of the last one has been read.
+ */
 export async function* compress(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   const { readable, writable } = new CompressionStream("gzip");
   const [reader, writer] = [chunkReader(readable), writable.getWriter()];

@@ -6,9 +6,11 @@ import { isolate, requestBytesFor } from "../../support/memory.ts";
 const maxDiscardedBytes = 500_000_000;
 
 /**
- * Reads a body that was refused. Otherwise the connection closes while the client still sends, and Node's `fetch` reports
- * that instead of the response. Without a Content-Length the client may wait for the response before it sends more, and
- * with `Expect` before it sends anything.
+ * Reads and drops the body of a refused request. Otherwise the connection closes while the client still sends, and
+ * Node's `fetch` reports the closed connection instead of the response.
+ *
+ * Two kinds of body are left unread, because their client may be waiting for the response. Without a `Content-Length`,
+ * it may wait before it sends more. With `Expect`, it may wait before it sends anything.
  */
 export async function discardBody(request: Request): Promise<void> {
   const { headers, body, bodyUsed } = request;
@@ -21,7 +23,9 @@ export async function discardBody(request: Request): Promise<void> {
   await whileDiscarding(request, readAll);
 }
 
-/** Most bodies arrive within this time, and take no share. */
+/**
+ * Only after this time does a request reserve memory from the isolate's budget for its wait. Most bodies arrive sooner.
+ */
 const maxUncountedMs = 500;
 
 /** Ends without an error if the client leaves, or if there is no memory to wait for it. */

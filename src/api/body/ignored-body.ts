@@ -17,7 +17,8 @@ const narrowing = /^(?:dry[_-]?run|keys|if(?:[_-]?(?:match|revision|absent|prese
 const advice = "Give parameters in the query.";
 
 /**
- * Adds a `warning` to the result if there is a body. Throws if that is meant to narrow the request, which would change too much.
+ * Runs `serve` for a route that reads no body. If the request has one, a `warning` is added to the response. Throws
+ * instead if the body has a parameter or a condition, because without it the request could change too much.
  *
  * @param known the parameters of the route
  */
@@ -35,7 +36,8 @@ export async function ignoringBody(
   }
   const response = await serve();
   if (!response.ok || response.headers.get("content-type") !== "application/json") return response;
-  // Parsing would round the numbers in metadata. The route's own warning matters more.
+  // The warning is inserted into the text, because parsing would round the numbers in metadata. If the route has a
+  // warning of its own, that one takes precedence.
   const json = await response.text();
   const warning = json.includes('"warning":') ? "" : `,"warning":"The body was ignored. ${advice}"`;
   const warned = new Response(json.replace(/\}\s*$/, `${warning}$&`), response);

@@ -96,9 +96,10 @@ export class RequestMemory implements AnswerHolder {
   private outlastsResponse = false;
 
   /**
-   * Counts this request among the open ones until its response, once. Throws `overloaded` if there are too many.
+   * Takes a slot that counts this request among the open ones until its response. A later call without `workBytes`
+   * keeps that slot. Throws `overloaded` if too many requests are open.
    *
-   * @param workBytes what it takes beyond a request for one key
+   * @param workBytes the memory that the request takes beyond that of a request for one key
    */
   enter(url = "", workBytes = 0): void {
     if (this.slot !== null && workBytes === 0) return;
@@ -143,7 +144,9 @@ export class RequestMemory implements AnswerHolder {
     if (!(await this.shortBody.take(bytes, this.waitMs))) throw outOfMemory();
   }
 
-  /** The same for a buffer beside the body. With 0 the next `reserve` gives it back. */
+  /**
+   * Reserves memory for a buffer in addition to the body. After a call with 0, the next `reserve` releases that memory.
+   */
   async reserveBuffer(bytes: number): Promise<void> {
     this.bufferBytes = bytes;
     if (bytes > 0) await this.reserve(this.bodyBytes);
@@ -160,7 +163,10 @@ export class RequestMemory implements AnswerHolder {
     this.bodyBytes = 0;
   }
 
-  /** Counts the request and its body until work has ended that outlasts the start of the response, and even its client. */
+  /**
+   * Keeps the slot and the body's memory reserved until `work` settles. That may be after the response has begun, and
+   * even after the client has left.
+   */
   keepUntil(work: Promise<unknown>): void {
     const shares = [this.slot, this.body, this.shortBody];
     [this.body, this.shortBody] = [null, null];
@@ -205,7 +211,10 @@ export class RequestMemory implements AnswerHolder {
     return (this.value ??= this.kept(isolate.memory().share("values")));
   }
 
-  /** Takes more memory, for what is built from the last answer. False if none becomes free in time: it counts all the same. */
+  /**
+   * Reserves more memory, for the objects that are built from the last answer. Returns false if none becomes free in
+   * time. The bytes are counted in either case.
+   */
   async growAnswer(bytes: number): Promise<boolean> {
     const share = (this.answer ??= this.kept(isolate.memory().share("responses")));
     const total = share.bytes + bytes;

@@ -21,8 +21,8 @@ interface Message {
 const encoder = new TextEncoder();
 
 /**
- * The platform keeps each chunk until the client has read all of it, even after an error of the stream. So a large message
- * goes in small chunks, and its rest can be dropped.
+ * The platform retains each chunk until the client has read all of it, even after an error of the stream. So a large
+ * message is passed to the stream in small chunks, and the unsent rest can still be dropped.
  */
 export class StreamBody {
   readonly readable: ReadableStream<Uint8Array>;
@@ -40,9 +40,10 @@ export class StreamBody {
   private chunkMs = 0;
 
   /**
-   * @param onEnd also called when the client has disconnected, or was too slow while other streams needed its memory
-   * @param copies how many times a message is in memory while its sender waits
-   * @param chunkBytes infinite for clients that take each chunk for a message
+   * @param onEnd called when the stream ends, also if the client has disconnected, or was too slow while other streams
+   * needed its memory
+   * @param copies how many copies of a message are in memory while its sender waits
+   * @param chunkBytes the largest chunk. It is infinite for clients that treat each chunk as one message
    */
   constructor(onEnd: () => void, copies = 1, chunkBytes = smallBytes) {
     this.chunkBytes = chunkBytes;
@@ -55,7 +56,10 @@ export class StreamBody {
     });
   }
 
-  /** In a Durable Object, nothing cancels a response whose client has left before it began. */
+  /**
+   * Ends the stream when the signal `gone` reports that the client has left. In a Durable Object, the platform does not
+   * cancel a response whose client has left before it began.
+   */
   endWith(gone: AbortSignal): void {
     const end = (): void => {
       this.controller?.close();

@@ -1,9 +1,9 @@
 /**
  * Describes the administration of groups, their members and their nodes, and the probes, for the OpenAPI document.
  *
- * This is data for `document.ts`, written with the helpers of `schema.ts`. The handlers are in `api/routes/`, and
- * accept only the query parameters that are described here. In a schema, a field whose name ends with `?` is optional,
- * and a string refers to another schema.
+ * This is data for `document.ts`, written with the helpers of `schema.ts`. The handlers are in `api/routes/`. Apart
+ * from `/healthz`, they accept only the query parameters that are described here. In a schema, a field whose name ends
+ * with `?` is optional, and a string refers to another schema.
  */
 
 import { findingCodes, healthLevels } from "../../cluster/health/findings.ts";

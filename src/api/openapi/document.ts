@@ -56,7 +56,7 @@ export const resources: readonly ResourceDescription[] = [
   usageDescription,
 ];
 
-/** Errors of all paths, and of those below a group. */
+/** `rootErrors` can occur on any path, and `groupErrors` on the paths of a group. */
 const rootErrors = ["unauthorized", "no_token_configured", "forbidden", "quota_exceeded", "internal"] as const;
 const groupErrors: readonly ErrorCode[] = [
   ...(["invalid_group", "invalid_parameter", "group_deleted", "group_not_found", "overloaded"] as const),

@@ -11,7 +11,7 @@ type Named = Schema | string;
 /** By name. */
 export type Schemas = Readonly<Record<string, Named>>;
 
-/** By name. Each has a `description`, and `required` if it is. */
+/** The schemas of parameters by their names. Each has a `description`, and a required one has `required: true`. */
 export type ParameterSchemas = Readonly<Record<string, Schema>>;
 
 /** By media type. */
@@ -34,7 +34,10 @@ export interface OperationDescription {
   readonly answers: Answers;
   /** Errors besides those that follow from its scope and its inputs. */
   readonly errors?: readonly ErrorCode[];
-  /** Whether the errors of its idempotency key are lines of a successful response. */
+  /**
+   * True if an error of the idempotency key is reported in a line of a successful response, as for a batch, and not by
+   * the status.
+   */
   readonly hasLineErrors?: true;
 }
 
@@ -42,7 +45,10 @@ export interface OperationDescription {
 export interface ResourceDescription {
   readonly name: string;
   readonly description: string;
-  /** Missing: below `/v1` and `/v1/groups/{group}`. `root`: below `/`. `both`: below all three. */
+  /**
+   * Where the paths are served. By default that is below `/v1` and `/v1/groups/{group}`. With `root` it is below `/`,
+   * and with `both` below all three.
+   */
   readonly scope?: "root" | "both";
   /** By method and path, such as `GET /kv/{key}`. */
   readonly operations: Readonly<Record<string, OperationDescription>>;
@@ -144,7 +150,10 @@ export const readDescriptions = {
   min_index: described(whole, "The `X-Raft-Index` of an earlier response. The result is at least as new."),
 };
 
-/** For requests that can't belong to a session. Clients that were generated from an earlier document name that header. */
+/**
+ * The headers of a request that has an idempotency key, but can't belong to a session. `Idempotency-Session` is still
+ * listed, because clients that were generated from an earlier document name that header.
+ */
 export const keyHeader = {
   "Idempotency-Key": textThat(
     "The request takes effect at most once under this key, even if it is retried. A retry gets the first " +

@@ -23,14 +23,17 @@ import { headersWith, jsonLinesBody, uncached } from "../respond.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { inGroup, resource, streamResource } from "./resource.ts";
 
-/** JSON takes more bytes than the encoded commands. */
+/** The limit of the body is twice that of the encoded commands, because JSON takes more bytes. */
 const maxBodyBytes = 2 * maxBatchBytes;
-/** All operations and compares of a batch are objects in the Worker and at the leader at once, however short their JSON is. */
+/**
+ * The most operations and compares in a batch. The limit of bytes does not bound their memory, because each one becomes
+ * an object in the Worker and at the leader, however short its JSON is.
+ */
 export const maxBatchOperations = 200_000;
 const limits = `A batch must have at most ${maxBatchCommands} lines, ${maxBatchOperations} operations and ${maxBodyBytes} bytes.`;
 /** The memory that a line takes until the response, however short it is: its operation, its command and its result. */
 const lineBytes = 2048;
-/** Leaves space for the number of the line, which is appended to the batch's key. */
+/** The longest idempotency key of a batch. It leaves space for the number that is appended to it for each line. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
 export const batchRoutes = [resource("/batch", { POST: writeAll }), streamResource("/stream", inGroup(openStream))];
@@ -85,7 +88,7 @@ function split(text: string): NumberedLine[] | undefined {
 }
 
 function checkedLine({ line: given, number }: NumberedLine): Line {
-  // Each of several joined files may have a mark.
+  // If several files were joined, the first line of each may begin with a byte order mark.
   const line = given.replace(/^\uFEFF/, "");
   return { length: line.length, build: readLine(parseLine(line, number), line, `Line ${number}`) };
 }

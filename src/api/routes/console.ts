@@ -18,10 +18,16 @@ export const consolePolicy = [
 
 const pagePath = "/console/";
 
-/** Only the static assets have the laboratory. It is below the console, where it hides no route of an application. */
+/**
+ * The path of the laboratory, a page that teaches Raft. Only the static assets have it. It lies below the console, so
+ * that it hides no route of an application.
+ */
 export const labPath = `${pagePath}lab/`;
 
-/** The laboratory has inline code, and a policy for that in a `meta` element. Such an element can't forbid frames. */
+/**
+ * The laboratory has inline code, and allows that with a policy in a `meta` element. Such an element can't forbid
+ * frames, so this header does.
+ */
 export const labPolicy = "frame-ancestors 'none'";
 
 export function consoleRoutes(): Hono<ApiEnvironment> {
@@ -33,7 +39,8 @@ export function consoleRoutes(): Hono<ApiEnvironment> {
     c.header("vary", "accept");
     return c.redirect(c.env.RAFT_CONSOLE);
   });
-  // Cloudflare serves static assets itself. The Worker is asked only below a mount, and in a local cluster.
+  // Cloudflare normally serves static assets itself. These requests reach the Worker only if the API is mounted below
+  // another path, and in a local cluster.
   routes.get(`${pagePath}*`, async (c, next) => (await fileOf(c, c.req.path)) ?? (await next()));
   return routes;
 }

@@ -1,8 +1,8 @@
 /**
  * `/v1/deployment`: the health and the metrics of all groups.
  *
- * Both routes run a survey, which collects a health report for each group of the deployment. It does not wake idle
- * groups: their last reports come from the monitor, a Durable Object that stores them.
+ * Both routes run a survey, which collects a health report for each group of the deployment. For an idle group, the
+ * survey normally takes the last report from the monitor, a Durable Object that stores them, and calls no node.
  */
 
 import { forbidden } from "../../cluster/access/access.ts";
@@ -36,7 +36,10 @@ export const deploymentRoutes = [
  * open, and for the monitor.
  */
 const askingShare = 0.5;
-/** Limits the memory of a scrape. Further nodes have only the metrics of an idle one. */
+/**
+ * The most nodes whose own metrics a scrape collects, which limits its memory. Further nodes get only the few gauges
+ * that an idle node gets.
+ */
 const maxDetailedNodes = 600;
 /** The estimated memory for the report of one group, with the metrics of its nodes. */
 const groupBytes = 32 * 1024;

@@ -49,7 +49,10 @@ async function restart(call: GroupRequest): Promise<Response> {
   return jsonResponse(200, { group: call.target.group, node, restarted: true }, undefined);
 }
 
-/** A call to any other name would create an object. */
+/**
+ * Checks the request, and returns the id of the node in its path. That node must be a member, because a call to any
+ * other name would create a Durable Object.
+ */
 async function memberOf({ c, cluster, request, target }: GroupRequest): Promise<string> {
   await authorized(target, async (access) => {
     requireRole(access, "admin", "administer groups");

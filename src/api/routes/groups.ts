@@ -138,7 +138,7 @@ async function putGroup(
   administered(target);
   const again = parameters.firmFlag("recreate");
   const { nodes, changeSettings } = await readGroup(request);
-  // Each group begins on these nodes.
+  // A new group begins on the deployment's default nodes, so the request must not give one of those another region.
   refuseMoves(target.members, nodes);
   if (parameters.firmFlag("partitioned")) await refuseOtherCount(cluster, target);
   // The upload of the body may have taken long, so the caller's rights are checked again.
@@ -147,7 +147,8 @@ async function putGroup(
   const removal = again ? await removeFromTokens(cluster, tokens, target) : null;
   if (again) await authorized(target, () => Promise.resolve());
   if (removal !== null) {
-    // An epoch is a second. It must be later than each write to the deleted group: see `SentWrites.tie`.
+    // The new group's epoch is the second of its creation. That must be later than each write to the deleted group
+    // (`SentWrites.tie`), so this also waits for the next second.
     await Promise.all([outwaitFormerAccess(cluster, target, removal.lastKey), pause(1000 - (Date.now() % 1000))]);
   }
   const timed = countdown(target);

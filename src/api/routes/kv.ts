@@ -1,8 +1,8 @@
 /**
  * The routes of keys and values: reads, histories, lists, writes and deletions.
  *
- * Each handler validates its request, sends one query or command to the group through `StoreClient`, and converts the
- * result to HTTP. In `/kv/{key}` the body is the raw value, and the key's revision is its ETag. `openapi/kv.ts`
+ * A typical handler validates its request, sends one query or command to the group through `StoreClient`, and converts
+ * the result to HTTP. In `/kv/{key}` the body is the raw value, and the key's revision is its ETag. `openapi/kv.ts`
  * describes the parameters, and the routes refuse all others.
  */
 
@@ -109,7 +109,7 @@ async function getKey(key: Uint8Array, wanted: GroupRequest): Promise<Response> 
   const { range, position, revision: storeRevision } = await read(wanted, "range", query);
   const [item] = range.items;
   if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position });
-  // JSON also has the revision of the store, so it changes while the key does not.
+  // The ETag of JSON is weak. That body also has the store's revision, so it can change while the key does not.
   const etag = (asJson ? "W/" : "") + entityTag(item.modRevision);
   const value = item.value?.subarray(0, firstBytes) ?? null;
   switch (readCondition(wanted.headers, item.modRevision)) {

@@ -58,7 +58,9 @@ async function showLease({ c, store, parameters }: GroupRequest): Promise<Respon
   return jsonResponse(200, body, position);
 }
 
-/** A key that had the lease. Null unless given. */
+/**
+ * Reads the parameters `key` and `revision`, which name a key that had the lease, for `pastLease`. Null unless given.
+ */
 function memberOf(parameters: Parameters): KeyAtRevision | null {
   if (!parameters.has("key") && !parameters.has("revision")) return null;
   const [key, revision] = [parameters.firmBound("key"), parseCount(parameters.text("revision") ?? "") ?? 0];
@@ -91,7 +93,10 @@ async function keepAlive({ c, request, store }: GroupRequest): Promise<Response>
   return jsonResponse(200, { id, ttl_ms: ttlMs }, position);
 }
 
-/** Deletes the lease's keys, too. With the `key` and the `token` of a holder, `held` says whether it still existed. */
+/**
+ * Revokes a lease, and deletes its keys. The holder of a lock can pass its `key` and its fencing `token`. `held` in the
+ * response then says whether that key still existed.
+ */
 async function revokeLease({ c, headers, store, parameters }: GroupRequest): Promise<Response> {
   const id = leaseInPath(c);
   if (parameters.has("key") || parameters.has("token")) {

@@ -51,7 +51,10 @@ async function enterQueue(call: GroupRequest): Promise<Response> {
   return jsonResponse(200, queuePositionJson(queuePosition, wanted), queuePosition.position);
 }
 
-/** Returns a stream of one event, `standing` or `failure`. The comments before it reveal that the client has disconnected. */
+/**
+ * Waits for a place to be admitted, and returns a stream of one event, `standing` or `failure`. The stream has comments
+ * during the wait, by which the Worker notices that the client has disconnected.
+ */
 async function awaitAdmission(call: GroupRequest): Promise<Response> {
   const { request, parameters } = call;
   memoryOf(request).use = "waiters";

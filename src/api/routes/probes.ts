@@ -21,7 +21,7 @@ const isOfDeployment = (c: ApiContext): boolean => !c.req.path.startsWith("/v1/g
 
 /** Needs no token and accepts any parameters, because probes may add some. */
 function liveness({ c, cluster }: RouteCall): Response {
-  // Others do not see the position of the group.
+  // Only a caller with all rights gets the headers with the group's position.
   const isKnown = isFromFirstAdmin(c.req.raw, c.env);
   return jsonResponse(200, { status: "ok" }, isKnown ? cluster.lastPosition(defaultGroup) : undefined);
 }
@@ -31,14 +31,14 @@ async function readiness(request: GroupRequest): Promise<Response> {
   const { c, cluster } = request;
   const { env, timeoutMs, keepAlive } = request.target;
   const system = isOfDeployment(c) ? requireSystemGroup(cluster, systemTarget(env, timeoutMs, keepAlive)) : undefined;
-  // An error of the group itself comes first.
+  // If both groups fail, the error of the requested one is reported, and this rejection must not go unhandled.
   system?.catch(() => undefined);
   const { position } = await read(request, "status", { kind: "status" });
   await system;
   return jsonResponse(200, { status: "ready", group: request.target.group, leader: position.leader }, position);
 }
 
-/** Prometheus cancels a scrape after ten seconds by default. */
+/** How long a scrape waits for the nodes. Prometheus cancels it after ten seconds by default. */
 const maxMetricsMs = 2000;
 const decoder = new TextDecoder();
 
@@ -58,7 +58,10 @@ async function scrape({ c, cluster, target }: GroupRequest): Promise<Response> {
   return new Response(mergeExpositions([up, ...texts, system]), { headers });
 }
 
-/** These have names of their own, so that sums over the metrics of the group stay what they are. */
+/**
+ * Returns the metrics of the system group. They have names of their own, so that they don't change a sum over the
+ * metrics of the scraped group.
+ */
 async function systemMetrics(cluster: ClusterClient, { env, timeoutMs, keepAlive }: Target): Promise<string> {
   const { nodes, statuses, newest } = await reportGroup(cluster, systemTarget(env, timeoutMs, keepAlive));
   const working = nodes.map(({ member, report }): Sample => {

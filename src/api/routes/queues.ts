@@ -97,7 +97,10 @@ function inQueue(
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 const isDots = /^(?:\.|%2e){1,2}$/i;
 
-/** Decodes the name in a segment of the path. Most clients resolve dots, and so does Cloudflare (URL Standard). */
+/**
+ * Decodes the name in a segment of the path. Refuses `.` and `..`, because most clients resolve such segments, and so
+ * does Cloudflare (URL Standard).
+ */
 export function nameOf(segment: string): string {
   const bytes = decodePercent(segment);
   if (isDots.test(segment)) {
@@ -107,7 +110,7 @@ export function nameOf(segment: string): string {
   return checkedName(bytes === undefined ? "" : decoder.decode(bytes));
 }
 
-/** Proxies may drop a connection that is silent for longer. */
+/** The longest wait without a stream of events. Proxies may drop a connection that is silent for longer. */
 const maxSilentWaitMs = 60_000;
 const maxStreamWaitMs = 60 * 60 * 1000;
 /** How soon a disconnected reader of a stream is detected. */

@@ -42,7 +42,10 @@ interface Survey {
   readonly position: Position;
 }
 
-/** Returns undefined for any other key, and for one that the caller may not read. */
+/**
+ * Returns the location whose shared key is `key`. Returns undefined if it is not a shared key, or if the caller may not
+ * read it.
+ */
 export function receiptLocationOf({ target: { access } }: GroupRequest, key: Uint8Array): ReceiptLocation | undefined {
   const location =
     isPrivate(key) && covers(access?.reads ?? null, oneKey(key)) ? locationAt(latin1FromBytes(key)) : undefined;

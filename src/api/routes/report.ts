@@ -11,7 +11,10 @@ import { resource } from "./resource.ts";
 
 export const reportRoutes = [resource("/v1/deployment/report", { GET: report })];
 
-/** Any other setting may contain a secret, an address or a prefix of keys, so the report only says that it is set. */
+/**
+ * The settings whose values the report shows. Any other one may contain a secret, an address or a prefix of keys, so
+ * the report only says that it is set.
+ */
 const shownSettings: ReadonlySet<string> = new Set([
   "RAFT_MEMBERS",
   "RAFT_JURISDICTION",

@@ -2,8 +2,8 @@
  * Binds the handlers of a path to its methods.
  *
  * A `Resource` adds the routes of one path to a hono app. The files of this folder declare theirs with `resource`, and
- * `app.ts` installs them with `routesOf`. Every route then gets the same checks: other methods get 405, and query
- * parameters that the OpenAPI document does not describe are refused.
+ * `app.ts` installs them with `routesOf`. Other methods on such a path get 405, and query parameters that the OpenAPI
+ * document does not describe are refused. The handlers of a `plainResource` check their parameters themselves.
  */
 
 import { Hono } from "hono";

@@ -67,7 +67,7 @@ async function listSessions({ store }: GroupRequest): Promise<Response> {
   return jsonResponse(200, { sessions: shown }, position);
 }
 
-/** An id is never used again, so a repeated attempt does no harm. */
+/** Closes a session. Its id is never used again, so a repeated attempt does no harm. */
 async function closeSession({ c, headers, store, rest }: GroupRequest): Promise<Response> {
   refuseIdempotency(headers, "a session can be closed only once");
   // An id has its owner's name percent-encoded, and a client may or may not encode it again.
