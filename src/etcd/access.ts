@@ -11,7 +11,7 @@ const authorization = /^(?:Bearer +(.+)|(\S+))$/i;
 /** A browser cannot set headers of a WebSocket, so the token is its second subprotocol. */
 const subprotocols = /^ *Bearer *, *(\S+) *$/i;
 
-/** Clients authenticate when they read this text. */
+/** The error for a request without a token. etcd's clients recognize this text, and then authenticate. */
 export function userNameEmpty(): StatusError {
   return invalidArgument("etcdserver: user name is empty");
 }

@@ -46,7 +46,10 @@ const prime = 0x0000_0100_0000_01b3n;
 const droppedBits = 11n;
 const encoder = new TextEncoder();
 
-/** Never 0, which means "no cluster" in etcd. A restore changes it as in etcd, because Patroni refuses a lower term of the same cluster. */
+/**
+ * Returns the id of the cluster. It is never 0, which means "no cluster" in etcd. As in etcd, a restore changes the id,
+ * because Patroni refuses a cluster whose term has decreased under the same id.
+ */
 function clusterIdOf(group: string, { restored }: Position): string {
   return digest(restored === undefined ? group : `${group} ${restored}`);
 }

@@ -2,8 +2,8 @@
  * Declarations of the methods of etcd's API: request type, response type, and unary or streaming.
  *
  * `methods.ts` wraps each handler with `unary`, `oneToMany` or `manyToMany`, after gRPC's kinds of methods. The wrapper
- * converts between JSON and the typed messages. So `routes.ts` can run any method without knowing its types, and the
- * handlers never see JSON.
+ * converts between JSON and the typed messages, so `routes.ts` can run any method without knowing its types. A unary
+ * handler with a large response may return a stream of JSON instead of a message.
  */
 
 import type { Call } from "./call.ts";

@@ -85,7 +85,10 @@ export const methods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["auth/role/revoke", unary(messages.roleRevokeRequest, headerResponse, users.revokePermission)],
 ]);
 
-/** The minimum role for methods that read before they change something. Without it, some errors would come first. */
+/**
+ * The minimum role for methods that read before they change something. It is checked first, because otherwise a caller
+ * without that role could get an error of the read instead of the refusal.
+ */
 export const rolesOfMethods: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...["lock/unlock", "election/proclaim", "election/resign"].map((path) => [path, "writer"] as const),
   ...["add", "remove", "promote", "update"].map((action) => [`cluster/member/${action}`, "admin"] as const),

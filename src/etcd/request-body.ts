@@ -39,7 +39,10 @@ export async function readDocument(request: Request): Promise<unknown> {
   return parseJson(await textOf(request));
 }
 
-/** The same for a stream with a single request, which reads it before it begins. */
+/**
+ * The same for a method that takes one request and streams its responses. The body is read and parsed before the stream
+ * begins.
+ */
 export async function readOnlyDocument(request: Request): Promise<AsyncIterable<unknown>> {
   const text = await textOf(request);
   const kept = new KeptRequest();

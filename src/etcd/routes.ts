@@ -31,7 +31,10 @@ import { etcdClusterVersion, etcdVersion } from "./services/maintenance.ts";
 /** The part of the path before `/v3/`. A client appends its next calls to it. */
 const prefix = /^\/v1\/groups\/([^/]+)/;
 const method = /\/v3(?:alpha|beta)?\/(.*)$/;
-/** Pages of any origin may call with a token. `Authorizer` refuses them the credentials that a browser adds. */
+/**
+ * Pages of any origin may call this API with a token. `Authorizer` does not let them use the credentials that a browser
+ * adds by itself.
+ */
 const allowOrigin = { "access-control-allow-origin": "*" };
 const answerHeaders = { "content-type": "application/json", "cache-control": uncached, ...allowOrigin };
 const sharedHeaders = new Headers(answerHeaders);

@@ -9,7 +9,10 @@
 import { isolate, smallBytes } from "../support/memory.ts";
 import { pause } from "../support/time.ts";
 
-/** The platform does not report what a client has read (workerd 1.20261023). So data counts as unread until the end of a period. */
+/**
+ * The platform does not report what a client has read (workerd 1.20261023). So time is divided into periods of this
+ * length, and sent data counts as unread until the end of its period.
+ */
 const periodMs = 10_000;
 /** A socket may send this much in each period, whatever others do. */
 const freeBytes = 1024 * 1024;

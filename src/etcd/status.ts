@@ -2,8 +2,8 @@
  * The errors of etcd's API: gRPC codes, HTTP statuses and texts.
  *
  * etcd's clients decide by the code, and often by the exact text, whether to retry, to authenticate again or to give
- * up. So `statusOf` translates each error of the store into the one that etcd would return. It must also keep a write
- * whose outcome is unknown from looking like a refusal.
+ * up. So `statusOf` translates an error of the store into the one that etcd would return, if etcd has one. It must also
+ * keep a write whose outcome is unknown from looking like a refusal.
  */
 
 import { ApiError, type ErrorCode, logBug } from "../cluster/base/errors.ts";
@@ -138,7 +138,8 @@ export function statusOf(error: unknown): StatusError {
     return new StatusError("unknown", "etcdserver: internal error");
   }
   const text = error.ambiguous && !uncertain.has(error.code) ? inDoubt : etcdTexts[error.code];
-  // Only the text can name a limit of the platform. Clients need the exact one if the outcome is open.
+  // If a limit of the platform is the cause, our message is appended, because no other field can report it. That is not
+  // done if the outcome is unknown, because clients then need etcd's exact text.
   if (text?.[0] === "unavailable" && !error.ambiguous && "platform" in error.facts) {
     return new StatusError("unavailable", `${text[1]}: ${error.message}`);
   }

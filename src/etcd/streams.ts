@@ -13,8 +13,9 @@ import { statusOf } from "./status.ts";
 export type Serve = (send: Send<string>, signal: AbortSignal) => Promise<void>;
 
 /**
- * Resolves with the first message, so that a client that receives the headers can rely on it. Rejects if `serve` fails
- * before that; a later failure is the last line. The signal is aborted when the client disconnects.
+ * Returns a response that streams the lines of `serve`. It resolves only once the first line is ready, so a client that
+ * has the headers knows that the stream has started. Rejects if `serve` fails before that. A later failure becomes the
+ * last line. The signal of `serve` is aborted when the client disconnects.
  */
 export async function lineStream(serve: Serve, headers: HeadersInit, gone: AbortSignal): Promise<Response> {
   const controller = new AbortController();
@@ -57,7 +58,8 @@ const policyViolation = 1008;
 /** `protocol` is the subprotocol to confirm, if the client offered one. */
 export function socketStream(serve: ServeSocket, protocol: string | undefined, access: Access | undefined): Response {
   let isUnused = true;
-  // In a Durable Object, no event reports a client that has left before the response.
+  // In a Durable Object, no event reports a client that has left before the response. So a socket that has never sent a
+  // message is ended when too many streams are open.
   const leave = enterStream(access, () => {
     if (isUnused && isolate.memory().watches.isCrowded) gone();
   });

@@ -49,7 +49,7 @@ async function knownToken({ authorizer, target }: Call, given: string): Promise<
 async function tokenOfUser({ authorizer, target }: Call, name: string, password: string): Promise<Credential> {
   const { group, env } = target;
   const isClosed = apiToken(env) !== undefined;
-  // Neither is ever empty, so no record is needed.
+  // No user has an empty name or password, so this can be refused without reading the record of users.
   if (isClosed && (name === "" || password === "")) throw wrongPassword();
   const users = await authorizer.users.read(group, target);
   if (users?.enabled !== true) {

@@ -70,7 +70,7 @@ export async function observeLeaders(
   send: Send<LeaderResponse>,
 ): Promise<void> {
   const queue = new WaitQueue(call.store, name);
-  // Not in the loop, which would keep the value of a leader that has left.
+  // This is a function of its own, because a variable in the loop would retain the value of a leader that has left.
   const report = async ({ first, item: known, revision, position }: Observed): Promise<void> => {
     if (first === undefined) return;
     const item = known ?? (await itemOf(call, queue, first, revision));

@@ -85,7 +85,8 @@ async function rangeAnywhere(call: Call, operation: RangeOperation): Promise<Fou
     return foundIn("range", answer);
   } catch (error) {
     if (!hasCode(error, "future_revision")) throw error;
-    // Unlike an endpoint of etcd, this one may have returned that revision from another node.
+    // An endpoint of etcd is one node, but this Worker reads from several. The client may have seen this revision at
+    // another node, so the leader is asked.
     return await call.store.range(operation);
   }
 }

@@ -79,7 +79,10 @@ async function* documentOf(start: string, pages: Pages, count: number): AsyncGen
   yield `${text}],${writeMessage(rangeResponse, { more: page.value, count }).slice(1)}\n`;
 }
 
-/** In the order of the keys. A list ends its pages by their size, and does not count the remaining keys for each. */
+/**
+ * Yields the pages of a range that is sorted by key. It uses the query `list`, which ends a page by its size and,
+ * unlike a range, does not count the remaining keys for each page.
+ */
 async function* listedPages(call: Call, operation: RangeOperation, options: ReadOptions): Pages {
   let left = operation.limit || Number.POSITIVE_INFINITY;
   let after: Uint8Array | null = null;

@@ -56,8 +56,9 @@ const renewalBytes = 512;
 const maxCheckedRenewals = 50;
 
 /**
- * Sends one response for each request, in their order. For an unknown lease it has no TTL. Clients renew all their leases on
- * one stream, so with a round trip for each the last ones would expire.
+ * Sends one response for each request, in their order. The response for an unknown lease has no TTL. A client renews
+ * all its leases on one stream, and with a round trip for each, the last ones would expire. So the waiting requests are
+ * renewed together.
  */
 export async function keepAlive(
   call: Call,

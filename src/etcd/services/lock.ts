@@ -12,7 +12,9 @@ import { invalidArgument, StatusError } from "../status.ts";
 
 /** The TTL of the lease that a request without one gets. */
 const ownTtlMs = 60_000;
-/** etcd's clients wait until they hold the lock or disconnect. Timers have no longer delay. */
+/**
+ * etcd's clients wait until they hold the lock or disconnect. So the wait has the longest delay that a timer can have.
+ */
 const forEverMs = 2 ** 31 - 1;
 
 /** Resolves when the caller holds the lock. The response contains its key. */

@@ -8,7 +8,10 @@
 import type { WatchResponse } from "../messages.ts";
 import type { Send } from "../method.ts";
 
-/** Each write has its message as text in memory until the client takes it. One event can concern all watches. */
+/**
+ * The most messages that are written while the client has not taken them. Each stays in memory as text until then, and
+ * one event can cause a message for every watch of the stream.
+ */
 const maxWrites = 4;
 
 /**

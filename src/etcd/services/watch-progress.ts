@@ -5,11 +5,14 @@
  * then starts a "round" for the current revision. The round tracks the watches that are still behind it, and ends when
  * all have caught up or its time is over.
  *
- * A round asks the nearest node about up to 33 watches, five at a time, so that many need a round trip below about 400
- * ms.
+ * For a round, the session asks the nearest node about up to 33 watches, five at a time. With that many watches, the
+ * round ends in time only if the round trip to that node is below about 400 ms.
  */
 
-/** A request that takes longer gets no response, as with etcd while a watch is behind. Nodes before 0.3.0 need two seconds. */
+/**
+ * The longest round. After it, the progress request gets no response, as in etcd while a watch is behind. Nodes before
+ * 0.3.0 need two seconds.
+ */
 export const maxRoundMs = 3000;
 
 /**

@@ -1,8 +1,8 @@
 /**
  * The watches of one stream, identified by their ids.
  *
- * A client of etcd opens one stream, and creates up to thousands of watches on it. Each becomes a watch of the store,
- * whose events are sent on that stream with the watch's id.
+ * A client of etcd opens one stream, and creates up to thousands of watches on it. A `WatchPool` provides the events of
+ * each, and they are sent on that stream with the watch's id.
  *
  * The hard part is a progress request, which Kubernetes relies on. Its response promises that every watch of the stream
  * has sent all events up to one revision, but the watches advance independently. So the session runs a "round"

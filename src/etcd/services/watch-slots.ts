@@ -5,7 +5,9 @@
  * is sent to the client.
  */
 
-/** One change can concern all watches of a stream, and each gets its own copy. */
+/**
+ * Without this limit, one large change that concerns all watches of a stream would be in memory once for each of them.
+ */
 const maxSlots = 4;
 
 export class WatchSlots {

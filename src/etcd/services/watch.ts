@@ -8,7 +8,10 @@ import { WatchSession } from "./watch-session.ts";
 
 /** Keeps a timer running, because the platform can treat a request without pending work as hung. */
 const aliveMs = 60_000;
-/** etcd ignores a message without a request. So many in a row are a file that was meant for another route. */
+/**
+ * etcd ignores a message without a request. But if this many arrive in a row, the body is probably a file that was
+ * meant for another route, and the stream fails.
+ */
 const maxEmptyMessages = 10_000;
 const onlyEmptyMessages = `etcdserver: ${maxEmptyMessages} messages in a row have no create_request, cancel_request or progress_request`;
 
