@@ -2,8 +2,8 @@
  * The settings of a new store, for `raftctl init`, `raftctl add` and `withStore` alike.
  *
  * The commands write these into a Wrangler configuration, and `withStore` into a `cloudflare.config.ts`. A `Layout`
- * names the Cloudflare region of each voter. The variables, limits and compatibility flags of the store's Worker follow
- * from it.
+ * names the Cloudflare region of each voter, and the variables of the store's Worker follow from it. The limits and
+ * compatibility flags that this Worker needs are here too.
  */
 
 import { type Region, roundTripMs } from "../emulator/network/rules.ts";
@@ -15,7 +15,7 @@ export interface Layout {
   readonly jurisdiction?: string;
 }
 
-/** The first one is the default. */
+/** The layouts that a user can choose by name. The first one is the default. */
 export const presets = {
   europe: { regions: ["weur", "enam", "eeur"] },
   america: { regions: ["enam", "wnam", "weur"] },
@@ -23,7 +23,7 @@ export const presets = {
   world: { regions: ["enam", "weur", "wnam", "eeur", "apac"] },
 } as const satisfies Record<string, Layout>;
 
-/** Each of them has only two regions, so one region holds a majority. */
+/** The layouts that keep all nodes within a jurisdiction. Each has only two regions, so one region holds a majority. */
 export const jurisdictions = {
   eu: { regions: ["weur", "eeur", "weur"], jurisdiction: "eu" },
   us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },
@@ -80,10 +80,16 @@ export const storeLimits = { subrequests: 10_000_000, cpu_ms: 300_000 };
  */
 export const uncachedEntrypoint = { type: "worker", cache: { enabled: false } };
 
-/** From this date on, a request may resolve the promise of another one, which shared calls need. */
+/**
+ * The oldest compatibility date for the store's Worker. Only from then on may a request resolve a promise of another
+ * one, which is needed when several requests share one call to a node.
+ */
 export const minCompatibilityDate = "2024-10-14";
 
-/** Leaves out a feature that the project has enabled or disabled, or that its date implies. The runtime may refuse that flag. */
+/**
+ * Returns the compatibility flags that the store needs and the Worker does not have yet. It leaves out a feature that
+ * the project has already enabled or disabled, or that its date implies, because the runtime may refuse such a flag.
+ */
 export function missingFlags(date = "", present: readonly string[] = []): string[] {
   // Without `ctx.exports`, Cloudflare's vitest plugin does not find the entrypoint `Raft`.
   return [...(date < "2026-11-17" ? ["request_signal"] : []), ...(date < "2025-11-17" ? ["ctx_exports"] : [])]
