@@ -27,7 +27,8 @@ const mark = "\n";
 
 export function encodeLimitedStream({ session, access, endsAtMs }: LimitedStream): string {
   const { name, role, expiresAtMs, quotas, scope, prefixes, reads, writes } = access;
-  // The stream belongs to one group, and its caller may use that.
+  // The groups are left out, because the stream belongs to one group, and the Worker has checked that the caller may
+  // use it.
   const grant = { name, role, groups: [], expiresAtMs, quotas, scope };
   const usual = accessTo({ ...grant, prefixes });
   const isUsual = JSON.stringify([usual.reads, usual.writes]) === JSON.stringify([reads, writes]);

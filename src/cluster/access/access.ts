@@ -50,7 +50,10 @@ export interface Grant {
   /** In milliseconds since 1970. Null for never. */
   readonly expiresAtMs: number | null;
   readonly quotas: Quotas;
-  /** Callers with the same scope share their idempotency keys. Empty: they share them with callers without a limit. */
+  /**
+   * Callers with the same scope share their idempotency keys. Those with the empty scope share them with the callers
+   * that have all rights.
+   */
   readonly scope: string;
 }
 
@@ -199,8 +202,8 @@ export const noAccess = accessTo({ ...noRights, name: "", expiresAtMs: null, sco
 /** The beginnings of the keys that count towards a caller's quotas. Empty for all keys. */
 export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {
   const receipts = prefixes.length < 2 ? [] : prefixes.flatMap((prefix) => companionPrefix(prefix, authorRoot) ?? []);
-  // A command can name only `maxQuotaPrefixes` prefixes. If those of the receipts don't all fit, a receipt below the
-  // others counts only by its empty marker (see `receipt-keys.ts`).
+  // A command can name only `maxQuotaPrefixes` prefixes, so those of the receipts may not all fit. A receipt below a
+  // prefix that is left out then counts only by its empty marker (see `receipt-keys.ts`).
   return [
     ...prefixes.flatMap(withCoordination),
     ...receipts.slice(0, Math.max(0, maxQuotaPrefixes - 4 * prefixes.length)),

@@ -1,8 +1,9 @@
 /**
  * Checks encoded commands, queries and watches against the rights of their caller.
  *
- * The nodes trust the Worker, so `ClusterClient` calls these functions for every caller with limited rights. They
- * decode the very bytes that will be sent, which gives all APIs the same checks.
+ * The nodes trust the Worker, so `ClusterClient` calls these functions for a caller with limited rights. Commands on a
+ * WebSocket stream bypass the Worker, so the leader calls them for those. They decode the very bytes that will be
+ * proposed or queried, which gives all APIs the same checks.
  *
  * Most checks compare keys with the caller's ranges. Leases are harder: to revoke one deletes all its keys, and some of
  * those may be outside of the ranges. So the check first reads the lease's keys and owner from the group. A line is one
@@ -48,8 +49,9 @@ type UsedLeases = Map<LeaseId, Uint8Array[]>;
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 
 /**
- * Commands that arrive together share the results of their reads of leases (`checkEach`). Each command has reserved
- * memory, and this much of it may go to such results. That suffices if each lease is used by a few commands.
+ * Commands that arrive together often use the same lease, so `checkEach` keeps the results of its reads for them. It
+ * may keep this many bytes for each command, out of the memory that the command has reserved. That suffices if each
+ * lease is used by a few commands.
  */
 const sharedBytesPerLine = 512;
 /** The memory of one shared result, without its query. */
@@ -92,13 +94,15 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   // the results there. The error is `session_expired`, after which clients open a new session. That also helps a client
   // whose token has a new name.
   const { key, session } = idempotency;
-  // Releases before 0.3.0 have cut a long name. Such a session stays usable, but only an admin can list it.
+  // The id of a session names its owner, and releases before 0.3.0 have cut a long name there. Such a session stays
+  // usable, but only an admin can list it.
   const isOwn =
     session === "" ||
     isOwnedBy(access.origin.author, session) ||
     isOwnedBy(await sessionOwnerOf(access.origin), session);
   if (!isOwn) throw storeRefusal({ reason: "session_expired" });
-  // Callers of another scope neither find the result of this command, nor does their key count as used.
+  // The key is hashed with the caller's scope. So a caller of another scope can't read this result, and can use the
+  // same key for a command of its own.
   const laterKeys = await Promise.all(command.laterKeys?.map((later) => scopedName(access, later)) ?? []);
   return encodeCommand({ ...command, idempotency: { ...idempotency, key: await scopedName(access, key) }, laterKeys });
 }
@@ -194,7 +198,7 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       return permitWhole(access);
     case "status":
     case "times":
-      // Each answer has the revision, too.
+      // Any caller may send these. The answers to its other queries show the revision too.
       return;
     default:
       throw forbidden(access, beyond.known);
@@ -250,9 +254,12 @@ async function withAuthorKeys(access: Access, txn: TxnOperation): Promise<Access
   return { ...access, reads: widen(access.reads), writes: widen(access.writes) };
 }
 
-/** Adds the leases to `leases` that the command uses. */
+/**
+ * Throws `forbidden` if the caller may not send the command. Collects the leases that it uses in `leases`, for a later
+ * check.
+ */
 function permitBody(access: Access, { body, idempotency }: Command, leases: UsedLeases): void {
-  // The key is stored.
+  // The store remembers the idempotency key, so even a command that only reads then writes.
   if (idempotency !== null) requireRole(access, "writer", useKey);
   switch (body.kind) {
     case "txn":

@@ -1,8 +1,9 @@
 /**
  * `RAFT_MAINTENANCE`, which keeps applications out while an operator restores or moves a deployment.
  *
- * With `true`, the store is closed: it serves only `API_TOKEN`. With `"all"`, replicated objects are closed too. The
- * entry points of the API, the bindings and the objects call the `refuse…` functions.
+ * With `true`, the store is closed: it serves only `API_TOKEN`, and lets a client's running `once` store its result.
+ * With `"all"`, replicated objects are closed too. The entry points of the API, the bindings and the objects call the
+ * `refuse…` functions.
  */
 
 import type { Env } from "../../env.ts";
@@ -37,7 +38,11 @@ export function closedStoreError(): ApiError {
 const pathsOfOnce = /^\/v1\/(?:groups\/[^/]+\/)?(?:txn|leases\/[^/]+\/keepalive)$/;
 const limited = new WeakSet<Request>();
 
-/** The same for a request. One that may belong to a running `once` goes on to its route, which must ask `isLimitedToOnce`. */
+/**
+ * Refuses an HTTP request while the store is closed. A client's running `once` must still renew its lease and store its
+ * result, and only the route can tell whether a request does that. So a request to one of those two routes is marked
+ * and let through, and its route must check `isLimitedToOnce`.
+ */
 export function refuseRequestInMaintenance(env: Variables, request: Request): void {
   if (!isInMaintenance(env)) return;
   if (request.method !== "POST" || !pathsOfOnce.test(new URL(request.url).pathname)) throw closedStoreError();
@@ -56,7 +61,7 @@ export function closedObjectError(): ApiError {
   return new ApiError("unavailable", closedObjects);
 }
 
-/** Recognizes the copy of that error in the result of a call. */
+/** Recognizes `closedObjectError` in the result of a call, which has only a copy of the error. */
 export function isClosedObjectError(error: unknown): boolean {
   return error instanceof Error && error.message === closedObjects;
 }

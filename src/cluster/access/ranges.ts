@@ -1,4 +1,4 @@
-/** Searches the ranges of keys that a caller may use, and weighs them. */
+/** Searches the ranges of keys that a caller may use, and estimates their memory. */
 
 import type { KeyBounds } from "../../kv/model.ts";
 import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/key-text.ts";
@@ -19,7 +19,7 @@ function oncePerRanges<Result>(derive: (ranges: Ranges) => Result): (ranges: Ran
   };
 }
 
-/** The same keys in order, with a gap after each range. */
+/** Sorts the ranges, and merges those that overlap or touch. */
 const unite = oncePerRanges((ranges): Ranges => {
   const united: KeyRange[] = [];
   for (const range of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {

@@ -25,7 +25,10 @@ export type Prefixes = readonly KeyText[];
 /** Where the receipts of an idempotency key can be. */
 export interface ReceiptLocation {
   readonly idempotencyKey: KeyText;
-  /** The idempotency key itself, or the first prefix of a caller that may not use it as a name. */
+  /**
+   * The name below which the receipt is stored. That is the idempotency key, or the caller's first prefix if none of
+   * its prefixes covers that key.
+   */
   readonly name: KeyText;
   readonly sharedKey: KeyText;
 }
@@ -68,8 +71,9 @@ export function authorFolderOf({ sharedKey }: ReceiptLocation): KeyText {
 }
 
 /**
- * Returns null if none of the prefixes covers the location. The digest leaves out the text of the one that does, so the key stays
- * valid when that prefix is renamed together with its companions.
+ * Returns the author's key for a caller with these prefixes, or null if none of them covers the location. The digest
+ * leaves out the text of the covering prefix. So the key stays valid when that prefix is renamed together with its
+ * receipts.
  */
 export async function authorKeyOf(location: ReceiptLocation, prefixes: Prefixes): Promise<KeyText | null> {
   const { home, others } = splitAt(location, prefixes);

@@ -38,7 +38,7 @@ const maxLocations = 48;
  * the caller's first prefixes are tried, up to this many prefixes.
  */
 const maxCombinedPrefixes = 8;
-/** The most authors whose tokens one request looks up, because each lookup by name reads all tokens. */
+/** The most authors whose tokens one request looks up, because a lookup by name has to scan the stored tokens. */
 const maxNames = 8;
 
 export interface StoredReceipt {
@@ -49,7 +49,10 @@ export interface StoredReceipt {
 /** A receipt that may be that of the caller's transaction. */
 export interface Candidate {
   readonly item: Item;
-  /** The caller's keys that its author could write too. If empty, only a key that its commit has written shows a repetition. */
+  /**
+   * The prefixes below which both the caller and the receipt's author may write. If there are none, the client's
+   * transaction counts as a repetition only if it writes a key that the receipt's commit has written.
+   */
   readonly prefixes: Prefixes;
   /** Whether a transaction that stays within `prefixes` gets its result. */
   readonly isOffered: boolean;
@@ -98,7 +101,11 @@ export class ReceiptMatcher {
     return !(await this.hasSigned(item));
   }
 
-  /** @param receipts with their authors, and without one at the key where the caller stores its own */
+  /**
+   * Returns the receipt of the caller's first attempt, or else the candidates.
+   *
+   * @param receipts read with their authors. None is at the key where the caller stores its own receipt
+   */
   async match(receipts: readonly StoredReceipt[]): Promise<{ first?: Item; candidates: readonly Candidate[] }> {
     const firsts: Item[] = [];
     const candidates: Candidate[] = [];
@@ -155,8 +162,9 @@ export class ReceiptMatcher {
   }
 
   /**
-   * A caller without prefixes commits no author's receipt, so if it has written one, that was a restore, an import or a copy. Those
-   * put the keys of many tenants at one revision, so a key with the receipt's revision is no sign of a repetition.
+   * Whether a restore, an import or a copy has written this author's receipt. A transaction of a caller without
+   * prefixes never stores one, so such a writer shows that. These operations put the keys of many tenants at one
+   * revision. A key with the receipt's revision is then no sign of a repetition.
    */
   private async isRewritten({ update }: Item): Promise<boolean> {
     if (!update) return false;

@@ -9,7 +9,7 @@ export interface ReadToken {
 
 const form = /^dr_([0-9a-f]{16})_([0-9a-f]{40})$/;
 const idBytes = 8;
-/** No search finds 160 random bits, so their digest needs no salt and no slow hash. */
+/** 160 random bits can't be guessed, so their digest needs no salt and no slow hash. */
 const secretBytes = 20;
 
 /** Undefined for any other text. */

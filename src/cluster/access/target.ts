@@ -1,10 +1,10 @@
 /**
  * The target of a request: a group, its configured nodes and a timeout.
  *
- * Every method of `ClusterClient` takes a `Target` as its first argument. Beside the group, it carries what belongs to
- * one request, such as the caller's rights and the writes that it has sent. Routes and bindings build one with the
- * functions here, which also validate the group's name and the Worker's settings. The system group is the group in
- * which the deployment stores its own data, such as tokens and the directory of groups.
+ * The methods of `ClusterClient` take a `Target` to name the group that they call. Beside the group, it carries what
+ * belongs to one request, such as the caller's rights and the writes that it has sent. Routes and bindings build one
+ * with the functions here, which also validate the group's name and the Worker's settings. The system group is the
+ * group in which the deployment stores its own data, such as tokens and the directory of groups.
  */
 
 import {
@@ -42,8 +42,8 @@ export interface Target {
   /** The longest attempt of a call that may be repeated. Missing: a minute. */
   readonly maxPatienceMs?: number;
   /**
-   * Whether the caller is itself a node, with a client of its own. A node may have only two of its six open calls left
-   * for this, so it searches less for leaders and bundles more calls.
+   * Whether the caller is itself a node, with a client of its own. The platform lets an object have six calls open, and
+   * a node may have only two of them left for its client. So it searches less for leaders, and bundles more calls.
    * @hidden
    */
   readonly hasFewCalls?: boolean;
@@ -62,13 +62,22 @@ export interface Target {
   readonly authorize?: (() => Promise<void>) | undefined;
   /** Missing: the caller may send any number of requests. @hidden */
   readonly rate?: RequestRate | undefined;
-  /** The writes of the client's request so far. Missing: an error speaks of its own call only. @hidden */
+  /**
+   * The writes that the client's request has sent so far. Without it, an error says only whether its own call may have
+   * taken effect. @hidden
+   */
   readonly writes?: SentWrites | undefined;
-  /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. @hidden */
+  /**
+   * Counts a large answer in the isolate's memory budget while the request uses it. Missing: it counts only while it
+   * arrives. @hidden
+   */
   readonly memory?: AnswerHolder | undefined;
   /** Whether the directory must have the group. Missing: the first call creates it. @hidden */
   readonly mustExist?: boolean;
-  /** Why the directory has just failed. A backup then does not wait for it again. @hidden */
+  /**
+   * The error of a read of the directory that has just failed. A backup then does not wait for the directory again.
+   * @hidden
+   */
   readonly directoryError?: ApiError | undefined;
   /**
    * Whether the deployment's monitor may keep a report on the group's health. A failed request then marks that report

@@ -34,7 +34,7 @@ export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   return { copyEveryDays: 1, keepDays: 30, groups: ["default"], classes: [], ...given };
 }
 
-/** Returns the error of an invalid plan. */
+/** Whether the plan includes the group. If the plan is invalid, this returns the error instead of throwing it. */
 export function isPlanned(env: Env, group: string): boolean | ApiError {
   try {
     return readBackupPlan(env).groups.some((name) => groupsNamed(name, [group]).length > 0) || group === systemGroup;

@@ -18,8 +18,9 @@ export const bucketAttempts = { small: 4, large: 10 } as const;
 /** R2 lists or deletes at most so many keys in one call. */
 const maxCallKeys = 1000;
 /**
- * `InternalError`, `BadDigest`, `ServiceUnavailable`, `ClientDisconnect` and a second write of a key within a second (R2 docs,
- * "Error codes"), a failed response without R2's error header, and a lost connection. The binding has only messages.
+ * Matches the errors that are worth a retry, by their messages, because the binding's errors have no codes. The numbers
+ * are `InternalError`, `BadDigest`, `ServiceUnavailable`, `ClientDisconnect` and a second write of a key within a
+ * second (R2 docs, "Error codes"). The texts are a failed response without R2's error header, and a lost connection.
  */
 const temporary = /\b(?:10001|10037|10043|10054|10058)\b|unspecified error \(0\)|connection lost/i;
 const tooFrequent = /\b10058\b/;
@@ -59,8 +60,9 @@ export function ignoringLock(error: unknown): undefined {
 }
 
 /**
- * If the response to a write is lost, a bucket lock or the limit of one write a second refuses its repetition, although the key has
- * the text. So such a refusal counts only if the key has another text.
+ * Stores a text. Suppose that the write succeeds and its response is lost. A bucket lock, or the limit of one write a
+ * second, then refuses the retry although the key has the text. So such a refusal counts only if the key has another
+ * text.
  */
 export async function putText(
   bucket: R2Bucket,

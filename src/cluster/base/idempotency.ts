@@ -25,8 +25,8 @@ export type LineMarks = Pick<Command, "isLine" | "laterKeys">;
 export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
 
 /**
- * The body of a probe: two empty transactions. Its result can't be confused with a remembered one, because that has a
- * write or at most one operation.
+ * The body of a probe: a transaction with two empty ones inside. The caller must be able to tell its result from a
+ * remembered result, and any remembered result has a write or at most one operation.
  */
 const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
 
@@ -39,8 +39,8 @@ export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, li
 }
 
 /**
- * Encodes a command that returns the remembered result of a request, and never executes the request. As a line, it also
- * ensures that no repetition does.
+ * Encodes a probe, which returns the remembered result of a request and never executes the request. If the probe is a
+ * line, the store remembers it too, so that a late repetition can't execute the request either.
  *
  * @param request with points in time that count from 1970
  */

@@ -1,4 +1,9 @@
-/** Names the wrong fields of a change or a transfer before it is sent, because a leader's refusal looks like that of another version. */
+/**
+ * Validates a change of members or a transfer of leadership before it is sent.
+ *
+ * The leader would refuse an invalid field too, but to the Worker that refusal looks like a node of another version
+ * that does not know the call.
+ */
 
 import { internalPath } from "../../protocol/calls.ts";
 import { readChangeRequest, readTransferRequest, unknownFields } from "../../protocol/change-requests.ts";

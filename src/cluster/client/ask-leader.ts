@@ -1,4 +1,4 @@
-/** Lets a call go to the leader, unless that has just refused such calls for its load. */
+/** Sends a call to the leader, or refuses it at once if the leader has just reported that it is overloaded. */
 
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import { internalPath } from "../../protocol/calls.ts";

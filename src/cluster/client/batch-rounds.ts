@@ -39,7 +39,7 @@ interface Rounds {
   next(answers: readonly CommandAnswer[], count: number): Round;
   /** Runs between two rounds. */
   wait?(deadline: Deadline): Promise<void> | undefined;
-  /** Replaces the last answer of a command that the deadline keeps from its next round. */
+  /** Returns the final answer of a command that needs another round when the time is over, given its last answer. */
   expire?(answer: CommandAnswer): CommandAnswer;
 }
 

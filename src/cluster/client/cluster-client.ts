@@ -75,7 +75,6 @@ function endOf({ expiresAtMs }: Access, maxMs: number): number {
   return Math.min(Date.now() + maxMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
 }
 
-// Each method that reaches a group refuses what the target's access does not allow.
 /**
  * Calls the nodes of a group from a Worker. It finds the leader and follows it, so create one for each isolate. A call
  * that fails throws an {@link ApiError}.
@@ -94,7 +93,7 @@ export class ClusterClient {
   }
 
   /**
-   * Takes the place of this isolate's callers from the `cf` of a request. They are all near its data center.
+   * Learns the location of this isolate's callers from the `cf` of a request. They are all near its data center.
    * @hidden
    */
   locate(request: Request): void {
@@ -102,8 +101,9 @@ export class ClusterClient {
   }
 
   /**
-   * Starts the search for the default group's leader while a caller's token is read. The caller is not authorized yet, so only
-   * statuses are sent, once in an isolate, and they create no node. No other group is searched, because 0.3.0 would create it.
+   * Starts the search for the default group's leader while a caller's token is still being read, at most once in an
+   * isolate. The caller is not authorized yet, so this only asks for statuses, with a flag that creates no node. Nodes
+   * of 0.3.0 ignore that flag, so no other group is searched.
    * @hidden
    */
   searchEarly(env: Target["env"], keepAlive: Target["keepAlive"]): void {
@@ -151,7 +151,8 @@ export class ClusterClient {
   }
 
   /**
-   * Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway.
+   * Whether a method of a replicated class may be a read. The status of a node lists the reading methods. If none has
+   * arrived yet, this runs the search for the leader, which the first call needs anyway.
    * @hidden
    */
   async mayBeRead(target: Target, method: string): Promise<boolean> {
@@ -233,8 +234,9 @@ export class ClusterClient {
   }
 
   /**
-   * The same for a sequence of the key-value store that may be repeated as a whole. All commands have idempotency keys. After
-   * one that is refused before the log has decided it, the later ones are refused too: a repetition would put it behind them.
+   * Like `proposeAll`, for a sequence of the key-value store that the client may repeat as a whole. All commands have
+   * idempotency keys. If one is refused before the log has decided it, the later ones are refused too. Otherwise a
+   * repetition would apply that command after them.
    * @hidden
    */
   proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
@@ -352,7 +354,11 @@ export class ClusterClient {
     });
   }
 
-  /** Every call to a group passes here. */
+  /**
+   * Runs `work` with the caller's present rights, after checking that the caller may use the group and, if required,
+   * that the directory has it. `exists`, `mayBeRead` and `searchEarly` only ask for statuses, and do without this
+   * check.
+   */
   private authorized<Value>(target: Target, work: (access: Access | undefined) => Promise<Value>): Promise<Value> {
     if (target.authorize !== undefined) return target.authorize().then(() => authorized(target, work));
     if (target.mustExist !== true) return target.access === undefined ? work(undefined) : authorized(target, work);
@@ -395,7 +401,7 @@ export class ClusterClient {
     };
   }
 
-  /** Every write passes here: it is checked against the caller's rights, and what they permit is sent. */
+  /** Checks each command against the caller's rights, and sends the permitted ones. All `propose…` methods end here. */
   private replicate(target: Target, write: Write): Promise<BatchAnswer> {
     return this.authorized(target, async (access) => {
       if (access === undefined) return { answers: await sendWrite(this.nodes, target, write) };

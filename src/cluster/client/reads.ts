@@ -55,7 +55,8 @@ export async function askInOrder(
     members: () => nodes.forReading(target, known()),
     call: async (member) => {
       const startMs = Date.now();
-      // Only the leader knows whether the group has reached the index that this node has waited for.
+      // If the last node has timed out waiting for `minIndex`, the group may never have reached that index. Only the
+      // leader knows, so the next attempt is linearizable.
       const result = await nodes.call(member, search.loop.nextCall(waitedInVain ? "linearizable" : consistency));
       if (result.kind === "answer" && known().length > 1) nodes.reconsider(target, member, Date.now() - startMs);
       const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";

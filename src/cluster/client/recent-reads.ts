@@ -3,8 +3,8 @@
  *
  * `ClusterClient.queryRecent` calls it for a read with `maxStalenessMs`. The obvious source is the nearest node. But a
  * node knows the age of its state only from the leader, and asking wakes an idle group. That costs as much as 25 quorum
- * reads, which ask a majority directly and wake no group. So a node is the better source only if misses of the cache
- * are frequent, and many reads share one contact with the leader.
+ * reads, which ask a majority directly and need not wake the group. So a node is the better source only if misses of
+ * the cache are frequent, and many reads share one contact with the leader.
  *
  * A majority's answer is current, and can be cached for the whole age. A node's answer may already be old, so the node
  * gets half of the age, and the cache the other half.
@@ -32,7 +32,7 @@ export interface RecentQuery {
   readonly minGeneration?: number | undefined;
   /** Whether the result follows from the log alone. */
   readonly isCacheable: boolean;
-  /** Whether each voter may be asked. */
+  /** Whether the query is cheap enough for a quorum read, in which each voter runs it. */
   readonly isShort: boolean;
 }
 
@@ -98,7 +98,11 @@ export class RecentReads {
     return copyOf(cached.answer);
   }
 
-  /** A deletion makes the group's entries unreachable, and a token for its successor never reaches them. */
+  /**
+   * The key of a read in the cache. It includes the number of deletions that the isolate has seen, so the entries of a
+   * deleted group are no longer found. It also includes the caller's epoch, so a token for a new group of that name
+   * never gets them.
+   */
   private nameOf(target: Target, { query }: RecentQuery): string {
     const { group, access } = target;
     return [group, this.nodes.view(target).deletions, access?.epochs?.get(group), encodeBase64Url(query)].join(" ");

@@ -29,8 +29,9 @@ const readingPaths: ReadonlySet<Path> = new Set([
 ]);
 
 /**
- * One for each request of a client, shared by all of its targets. A write counts from the moment it leaves until its result
- * proves that it had no effect. So no step of a request has to know what the earlier ones did.
+ * The writes of one request of a client, shared by all of its targets. A write counts as effective from the moment it
+ * is sent, until its result proves that it had no effect. So no step of a request has to know what the earlier ones
+ * did.
  */
 export class SentWrites {
   /** For each group that has answered the request, its generation. Later writes must not reach a successor of that group. */

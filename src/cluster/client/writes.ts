@@ -1,8 +1,8 @@
 /**
  * Takes the permitted commands of a write to the leader, with their origin.
  *
- * `ClusterClient` calls it after the check of the caller's rights. The origin is the caller's name and quota, which
- * each command carries into the log.
+ * `ClusterClient` calls it after the check of the caller's rights. The origin is the name and the quota of a caller
+ * with limited rights, whose commands carry it into the log.
  */
 
 import { withOrigin } from "../../kv/command-codec.ts";
@@ -26,7 +26,10 @@ import { type Forms, sendWithFallbacks } from "./compat/command-forms.ts";
 
 export interface Write {
   readonly commands: readonly Uint8Array[];
-  /** `alone` is one command in a call of its own kind, `lines` a batch that is a sequence, and `messages` one without results. */
+  /**
+   * How the commands are sent. `alone` is a single command. The others are batches: `batch` has independent commands,
+   * `lines` must keep their order in a retry, and `messages` keep their order and return no results.
+   */
   readonly travel: "alone" | "batch" | "lines" | "messages";
   readonly repeatable: boolean;
   /** The `nameOfWrite` of its idempotency key. */
@@ -44,7 +47,7 @@ export async function sendWriteAs(nodes: NodeClient, target: Target, write: Writ
     const named = commands.map((one) => withOrigin(one, owner !== undefined && opensSession(one) ? owner : origin));
     return await sendWrite(nodes, target, { ...write, commands: named, unnamed: { commands, origin } }, timeoutMs);
   };
-  // The request itself counts the first one.
+  // The memory that the request has reserved already covers the quota of its first command.
   const bytes = (commands.length - 1) * quotaBytesOf(origin);
   if (bytes <= 0) return await send(target.timeoutMs);
   const deadline = new Deadline(target.timeoutMs);

@@ -21,8 +21,8 @@ import type { QueuePosition, Waiter } from "./waiter.ts";
 export interface AcquireRequest {
   readonly value: Uint8Array;
   /**
-   * With an existing lease, a repeated request finds the same waiter. A new lease is renewed during the wait, and ends if the
-   * waiter does not become first in time.
+   * The client's lease, or the TTL of a new one. With the client's lease, a repeated request finds the same waiter. A
+   * new lease is renewed during the wait, and ends if the waiter does not become first in time.
    */
   readonly lease: WaiterLease;
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
@@ -64,8 +64,9 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
     // As in etcd, the key ends with the lease's id in hexadecimal digits.
     const key = queue.keyOf(isOwn ? newWaiterId() : BigInt(lease).toString(16));
     const place = new Place({ queue, key, lease, slots: 1, stays: !isOwn, reconnects: false, signal, background });
-    // A key with its own new lease may be sent twice: if a late attempt arrives after the waiter was removed, its key expires with
-    // that lease. With an existing lease the key could stay for ever, so it needs an idempotency key.
+    // A late attempt of the put can arrive after the waiter was removed, and create its key again. If the request has
+    // its own lease, that key expires with it, so the put may be sent twice. With the client's lease the key could stay
+    // for ever, so the put needs an idempotency key.
     const repetition = isOwn ? { harmless: true } : { idempotencyKey: `waiter ${crypto.randomUUID()}` };
     const entered = await place.enter(value, { alone: waitMs === 0, repetition });
     const { waiter, isForeign, count, position } = entered;
@@ -85,10 +86,12 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
       if (last === undefined) throw leaseEnded();
       return acquiredOf(isOwn && last.ahead > 0 ? { ...last, waiter: undefined } : last);
     }
-    // With a lease that has ended, the client would try again for ever.
+    // The queue was not empty, so no put has checked the client's lease. If that lease has ended, the client must learn
+    // it, or it would try again for ever.
     if (!isForeign && !isOwn && (await hasEnded(queue.store, lease))) throw leaseEnded();
     if (!isForeign || waitMs === 0 || signal.aborted) return { held: false, waiter, ahead: count, position };
-    // A restore can bring the key of a lease that had the same id in another group. It must end before this client can enter.
+    // The waiter's key exists with another lease. A restore can cause that, if a lease in the restored group had the
+    // same id. That key must expire before this client can enter.
     const pausedMs = Math.min(waitMs, foreignKeyPauseMs);
     await pause(pausedMs);
     waitMs -= pausedMs;

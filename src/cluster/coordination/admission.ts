@@ -30,8 +30,9 @@ const deletions = { noPut: true, isCounted: true } as const;
 const leaderOpeningMs = 1000;
 
 /**
- * Returns the moment at which the waiter was first, and whether its own lease has its whole TTL. Undefined if the waiter is gone,
- * for example with its lease. Throws the signal's reason, and an `ApiError` if the store does not respond.
+ * Waits until the waiter is first in the queue, and returns that moment. `isFresh` says that the lease `own`, which the
+ * request has created, is known to have its whole TTL left. Returns undefined if the waiter is gone, for example with
+ * its lease. Throws the signal's reason, and an `ApiError` if the store does not respond.
  */
 export async function untilFirst(
   queue: WaitQueue,
@@ -115,8 +116,8 @@ async function awaitDeletions(
 }
 
 /**
- * Follows all deletions in the queue at the node that knows them first. Returns a moment at which the waiter existed, and those
- * in `rank.before` were gone. Undefined if the watch fails.
+ * Watches the deletions in the queue at the leader, which knows them first. Returns a moment at which the waiter
+ * existed, and the waiters in `rank.before` were gone. Returns undefined if the watch fails.
  */
 async function watchAtLeader(
   { store, span }: WaitQueue,
@@ -138,7 +139,8 @@ async function watchAtLeader(
         before = before.filter((one) => !isDeleted(one));
       } else if (message?.type !== "progress") return undefined;
       else if (before.length === 0) {
-        // Only now is the revision complete. With the index, the holder's stale reads include the writes of the one before.
+        // Only a progress message shows that all events of the revision have arrived. It also has the log index, with
+        // which the new holder's stale reads include the writes of the previous holder.
         const { revision, index = 0 } = message;
         return index === 0 ? undefined : { revision, position: { ...watch.position, index: String(index) } };
       }

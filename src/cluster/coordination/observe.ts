@@ -71,7 +71,10 @@ export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGene
 
 const tooManyObservers = "Other observers of large values are using the memory of this Worker.";
 
-/** Each step is a call of its own, because a loop that waits would keep earlier values in memory. */
+/**
+ * The state of one observer. It advances by calls of `step`, because a loop that waits would keep earlier values in
+ * memory.
+ */
 class Changes {
   private readonly queue: WaitQueue;
   private readonly signal: AbortSignal;
@@ -80,7 +83,7 @@ class Changes {
   /** The last read of the queue. Undefined if it must be read again. */
   private readAt: QueueMoment | undefined;
   private watch: StoreWatch | undefined;
-  /** Those that are still to be reported, the next one last. */
+  /** The events that are still to be reported, the next one last. */
   private events: WatchEvent[] = [];
   private messageBytes = 0;
 
@@ -107,7 +110,8 @@ class Changes {
       await this.receive(readAt.revision + 1);
       return undefined;
     }
-    // The first key of an empty queue is its first waiter. Another read would miss the values that it has had meanwhile.
+    // If the queue was empty, the event is that of its new first waiter, and is reported. Reading the queue again
+    // instead would miss the values that this waiter has had meanwhile.
     if (told && !equalBytes(event.item.key, told.key)) return undefined;
     if (event.type === "delete") {
       await this.close();

@@ -35,7 +35,10 @@ export class OwnLease {
   private readonly timer: ReturnType<typeof setInterval>;
   /** The last attempt to add the margin, which never rejects. Undefined before the first. */
   private adding: Promise<unknown> | undefined;
-  /** Counts from before the command was sent, so no delay of a message makes it end later than in the store. */
+  /**
+   * The end of the margin. It counts from before the renewal was sent, so a delayed message can't make it end later
+   * here than in the store.
+   */
   private margin: Deadline | undefined;
   private openRenewals = 0;
 

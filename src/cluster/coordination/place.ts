@@ -120,8 +120,9 @@ export class Place {
   }
 
   /**
-   * Adds the place at the end, or finds it by its key, and counts the waiters in the same transaction. It does not look for the
-   * first waiter: every node would compare all waiters for each client that begins to wait.
+   * Adds the place at the end, or finds it by its key, and counts the waiters in the same transaction. The transaction
+   * does not look for the first waiter. Otherwise every node would have to compare all waiters for each client that
+   * begins to wait.
    */
   async enter(value: Uint8Array, { alone, repetition, grant }: EnterOptions): Promise<Entered> {
     const { queue, key, lease, reconnects } = this.request;
@@ -147,8 +148,9 @@ export class Place {
   }
 
   /**
-   * Reads the rank if the count does not tell it. Keys that a restore has written together share a token, so such a waiter needs
-   * a new one. It then leaves, the result is undefined, and the caller must enter again.
+   * Returns the queue position after `enter`, and reads the waiter's rank unless the count shows it. Keys that a
+   * restore has written together share a token, so such a waiter needs a new token. It is then deleted, the result is
+   * undefined, and the caller must enter again.
    */
   async queuePositionAfter({ waiter, count, isNew, revision, position }: Entered): Promise<QueuePosition | undefined> {
     const { queue, slots } = this.request;

@@ -1,7 +1,9 @@
 /**
  * Recognizes the calls with which a client keeps the claim of a running `once`, and stores its result.
  *
- * A closed store serves them. The work can't be taken back, so without its result it would run again after the maintenance.
+ * The client's `once` runs some work a single time. Meanwhile it has a claim, a private key with a lease, which it then
+ * replaces by the result. During `RAFT_MAINTENANCE` the store is closed, but still serves these two calls. The work
+ * can't be taken back, so without its result it would run again after the maintenance.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -20,7 +22,10 @@ export function storesResult({ compares, success, failure }: TxnOperation): bool
   return held.rangeEnd === null && equalBytes(held.key, put.key) && isOfOnce(put.key);
 }
 
-/** Any other lease must end in a closed store. After a move, its holder would otherwise go on beside one in the new deployment. */
+/**
+ * Whether the lease has such a claim. Any other lease must expire in a closed store. Otherwise, after a move, its
+ * holder would go on beside a holder in the new deployment.
+ */
 export async function holdsClaim(store: StoreClient, id: LeaseId): Promise<boolean> {
   const query = store.query("lease", { kind: "lease", id, withKeys: true });
   return (await query.catch(ignoring("forbidden", "group_not_found", "group_deleted")))?.keys.some(isOfOnce) === true;

@@ -20,7 +20,8 @@ export interface StoredWindow {
 }
 
 export async function readWindow(store: StoreClient, window: LimitWindow): Promise<StoredWindow> {
-  // A read of a single key would ask every voter. The time needs the leader anyway, and a span goes only there.
+  // Even a fixed window, which is one key, is read as a span. A read of a single key would ask every voter, whereas a
+  // span goes only to the leader, which has to supply the time anyway.
   const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
   const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
   const [{ range, revision, position }, times] = await Promise.all([

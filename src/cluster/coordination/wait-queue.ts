@@ -53,7 +53,10 @@ export class WaitQueue {
     this.span = { key: this.prefix, rangeEnd: joined(name, "0") };
   }
 
-  /** The same queue with a longer timeout. Its calls are short, so their attempts need no longer one. */
+  /**
+   * The same queue with a longer timeout. Its calls are short, so a single attempt still gets at most the default
+   * timeout.
+   */
   withTimeout(timeoutMs: number): WaitQueue {
     const { cluster, target } = this.store;
     return new WaitQueue(
@@ -138,8 +141,9 @@ export class WaitQueue {
   }
 
   /**
-   * Deletes a waiter unless it is among the oldest `slots`, in one step. If a waiter decided first and left a round trip later,
-   * a free slot could pass to it meanwhile. In a rush each slot would pass from one such waiter to the next, and none would work.
+   * Deletes a waiter unless it is among the oldest `slots`, in one step. Suppose that a caller first read that it is
+   * not admitted, and deleted its waiter a round trip later. A free slot could pass to that waiter meanwhile, and go
+   * unused. In a rush, each slot would pass from one leaving waiter to the next.
    *
    * With several slots, a refused caller must still revoke its lease: see `giveUpInSteps`.
    */
@@ -212,8 +216,9 @@ export class WaitQueue {
   }
 
   /**
-   * Finds and changes a waiter in one command. Undefined if that had no effect, for a reason that separate steps may not have:
-   * nodes before 0.3.0, a token that waiters share, a lease whose rights need a check, or a full store.
+   * Finds and changes a waiter in one command. Returns undefined if that had no effect, and the caller may then try
+   * separate reads and writes. Those can still succeed with nodes before 0.3.0, a token that several waiters share, a
+   * lease whose rights need a check, or a full store.
    */
   private async step(
     by: WaiterId,

@@ -2,9 +2,9 @@
  * Copies or moves one page of keys at one revision, or has no effect.
  *
  * The store has no command for a copy. So the Worker reads a page of keys, plans what to do with each (`plan.ts`), and
- * proposes one transaction. That compares each key with what was read. If another client has changed one meanwhile, the
- * whole transaction is refused, and the Worker plans again with fewer keys. `nextPage` in `copy.ts` calls this for each
- * page.
+ * proposes one transaction, whose compares check that the plan still holds. If another client has changed a compared
+ * key meanwhile, the whole transaction is refused, and the Worker plans again with fewer keys. `nextPage` in `copy.ts`
+ * calls this for each page.
  */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
@@ -34,9 +34,9 @@ const maxAttempts = 8;
 /** The refusals of a transaction whose plan is out of date. */
 const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
 /**
- * Errors of the planning that depend on the state of the store. An earlier attempt of the same request may have caused
- * that state, for example by moving the key, or may have come before it. So the store is first asked for that attempt's
- * result.
+ * Errors of the planning that depend on the state of the store. The request may be a repetition whose earlier attempt
+ * has succeeded. For example, that attempt has moved the key, which is missing now. So before such an error is thrown,
+ * the store is asked for the result of an earlier attempt.
  */
 const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key", "store_full"] as const;
 

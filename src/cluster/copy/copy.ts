@@ -56,8 +56,9 @@ export async function nextPage(store: StoreClient, copy: Copy, once: Idempotency
 }
 
 /**
- * A late call may still use the old name, and the new name may have results of its own. Neither may run its work twice, so even a
- * move deletes and replaces no companion. That also makes a page safe to repeat.
+ * Returns the copies that carry the companions of a prefix along. A late call may still use the old name, and the new
+ * name may have results of its own. Neither may run its work twice, so even a move deletes and replaces no companion.
+ * That also makes a page safe to repeat.
  */
 function companionsOf(copy: Copy): Copy[] {
   return companionRoots.flatMap((root) => {
@@ -87,7 +88,10 @@ async function carry(
   return page.next === null ? { ...page, ...(await carry(store, later, null)) } : page;
 }
 
-/** A caller may move the companions itself after their keys. The copies that came along with those must not stop it. */
+/**
+ * Whether this moves companions onto their own copies. A caller may move a prefix, which copies its companions, and
+ * then move the companions explicitly. Their new names are taken by then, which must not make that move fail.
+ */
 async function movesOntoCopies(store: StoreClient, copy: Copy): Promise<boolean> {
   if (!copy.moves || !copy.isPrefix || copy.existing !== "refuse" || !isCompanionPrefix(copy.from)) return false;
   const plan = await planPage(() => store, { ...copy, moves: false }, maxCopiedKeys).catch(returning());

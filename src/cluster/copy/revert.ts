@@ -85,8 +85,9 @@ async function lifetimeAt(store: StoreClient, item: Item, revision: number): Pro
 }
 
 /**
- * Reads through the log, so that the store remembers the item. The fingerprint of the write covers the value, and a repeated
- * request needs it after a compaction, too. Undefined if the store neither has nor remembers the item.
+ * Reads the past item through the log, so that the store remembers it under a key derived from `once`. The fingerprint
+ * of the revert covers the value. So a repeated request needs the item to find its earlier result, even after a
+ * compaction. Returns undefined if the store neither has nor remembers the item.
  */
 async function readOnce(
   { cluster, target }: StoreClient,
@@ -117,7 +118,9 @@ function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyW
 function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
   const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
   const { hasLeftLease = false, ...terms } = lifetime ?? {};
-  // The id of a granted lease that the key may not join can be that of a later one. A command can't hold a large value twice.
+  // A plain put is used in place of the comparison below in two further cases. If the key may not join its past lease,
+  // a later lease may have the same id. And the comparison has the value in both branches, which is too much for a
+  // command if the value is large.
   const isPlain = hasLeftLease || lease === noLease || put.value.length > maxValueBytes / 2;
   if (lifetime !== null && isPlain) return single({ ...put, ...terms });
   const keeps: Compare =

@@ -22,19 +22,26 @@ import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } 
  * these.
  */
 const maxMeasuredKeys = 20 * maxPageItems;
-/** The most revisions that are read to find skipped numbers. After them, each number counts as a revision. */
+/**
+ * A restore can make the revisions skip numbers, which must not count as history. This is the most revisions that are
+ * read to find such gaps. Beyond them, each number counts as a revision.
+ */
 const maxCountedRevisions = 20 * maxPageItems;
-/** The rows of a key in the history, the index, the leases and the remembered result. */
+/** The bytes that a copied key adds in the rows of the history, the index, the leases and the remembered result. */
 const rowBytes = 200;
-/** The state and the log each store a key, in pages of the database that are not full. */
+/**
+ * The factor by which the database grows for each byte written. The state and the log each store the key, in pages that
+ * are not full.
+ */
 const storedCopies = 2.25;
 
 /** A smaller write needs no check, because it can't take even the smallest store from `shortAt` to `fullAt`. */
 const minFillingBytes = ((fullAt - shortAt) * minStoreBytes) / storedCopies;
 
 /**
- * Called before a single write of past keys. The leader gives up the history for a write that does not fit, and may refuse it all the same.
- * A store that is short of space loses its history in any case.
+ * Throws `store_full` if a single write of past keys may not fit. The leader would compact the history for such a
+ * write, and might then refuse it all the same. A store that is already short of space loses its history in any case,
+ * so its writes are let through.
  */
 export async function refuseFillingWrite({ cluster, target }: StoreClient, keys: number, bytes: number): Promise<void> {
   if (bytes + rowBytes * keys < minFillingBytes) return;

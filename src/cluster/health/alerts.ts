@@ -82,7 +82,10 @@ function webhookOf({ RAFT_ALERT_WEBHOOK: given }: Env): URL | undefined {
   throw failure("RAFT_ALERT_WEBHOOK must be a URL of HTTPS or HTTP, without a user or password");
 }
 
-/** Texts are left out, because their figures change all the time. */
+/**
+ * Identifies a set of findings by their codes and nodes. Their texts are left out, because the figures in them change
+ * all the time.
+ */
 function keyOf(findings: readonly Finding[]): string {
   return findings
     .map(({ code, nodes }) => [code, ...nodes.toSorted()].join(" "))

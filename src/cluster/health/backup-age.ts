@@ -21,7 +21,7 @@ export interface BackupNote {
   readonly backup?: {
     readonly atMs: number;
     readonly epoch: number;
-    /** Whether that state is of a lost group, whose place an empty one has taken. */
+    /** Whether the backup is of a group that was lost, and an empty group of the same name has started in its place. */
     readonly awaitsRestore?: boolean;
   };
   readonly backupFailed?: boolean;

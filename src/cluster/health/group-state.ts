@@ -3,7 +3,10 @@
 import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
 import type { GroupReport, MemberReport } from "../members/node-status.ts";
 
-/** The fields that the findings read. Only a reachable node has those after `reason`. */
+/**
+ * One node in the response. Only the fields that `findings.ts` needs to rate a group's health are typed. Only a
+ * reachable node has those after `reason`.
+ */
 export interface NodeState {
   readonly id: string;
   readonly member: MemberRole;
@@ -61,7 +64,10 @@ export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupRepo
   };
 }
 
-/** The winner of a term knows why it campaigned. If it or its predecessor runs 0.7.0, only the predecessor knows why it handed over. */
+/**
+ * Finds out why the present leader was elected, from its own status. For a transfer, that also has the reason of the
+ * former leader, unless one of the two runs 0.7.0. The reason is then taken from the former leader's status.
+ */
 function leaderChangeOf(statuses: readonly NodeStatus[], term: number | undefined): Pick<GroupState, "leader_change"> {
   const winner = statuses.find(({ elected }) => elected?.term === term);
   if (winner?.elected === undefined) return {};

@@ -6,8 +6,9 @@
  * deployment, keeps the last report on each group. The nodes of an idle group promise to notify the monitor when they
  * wake.
  *
- * A report is stored with a stamp: the number of such notices, the revision of the group's entry in the directory, and
- * the deployed version. A survey asks a group again only if its stamp has changed, or its report is too old.
+ * The report on such a group is stored with a stamp: the number of those notices, the revision of the group's entry in
+ * the directory, and the deployed version. A survey skips a group if its stamp is unchanged and its report is recent
+ * enough, unless the caller wants a fresh one.
  */
 
 import { type Env, hasStore, isIdentifier, systemGroup } from "../../env.ts";

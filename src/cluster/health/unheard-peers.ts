@@ -18,9 +18,10 @@ interface Contacts {
 }
 
 /**
- * A follower that was cut off while idle has no timer, and one whose responses are lost still hears its leader. So only
- * the leader knows of these faults. But a leader that has just woken, or was just elected, has not heard from its healthy
- * peers either. So a peer counts only if the leader still misses it a second later.
+ * Returns the peers that the leader of a report does not hear. Their own statuses can look healthy: a follower that was
+ * cut off while idle has no timer, and one whose responses are lost still hears its leader. So only the leader knows of
+ * these faults. But a leader that has just woken, or was just elected, has not heard from its healthy peers either. So
+ * a peer counts only if the leader still misses it a second later.
  *
  * The silence of a minority delays no write, and counts after an election timeout. That of a majority counts sooner.
  */
@@ -38,8 +39,9 @@ export async function findUnheardPeers(cluster: ClusterClient, target: Target, f
   const heard = voters.filter((id) => !overdue.includes(id));
   const isStalled = !isMajority(heard, voters);
   let silenceMs = isStalled ? overdueMs : leader.timing.electionMaxMs;
-  // A node's own status can explain its silence, and the report then need not wait. But a campaign does not show whether
-  // the leader is left without a majority.
+  // If a peer's own status explains its silence, for example because it is paused or campaigns, the report need not
+  // wait for it. The exception is a stalled leader, because a campaign does not show whether that leader is left
+  // without a majority.
   const suspects = statuses.filter((peer) => takesPart(peer) && (isStalled || !campaigns(peer))).map(({ id }) => id);
   // A stalled leader also misses voters that the caller can't ask. They count against its majority, but are no reason to wait.
   let unheard = missedBy(leader, isStalled ? [...new Set([...voters, ...suspects])] : suspects, silenceMs);

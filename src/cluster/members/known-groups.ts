@@ -46,7 +46,11 @@ interface Reader {
   ): Promise<NodeAnswer>;
 }
 
-/** Only the absence of a name needs a majority. If that is late or fails, any node can prove that the name is there. */
+/**
+ * Looks a name up in the directory. A name never leaves the directory, so only its absence needs a majority. If the
+ * linearizable read is late or fails, this also asks each node, because any one of them can prove that the name is
+ * there.
+ */
 async function isListed(
   cluster: Reader,
   system: Target,

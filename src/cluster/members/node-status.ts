@@ -2,8 +2,8 @@
  * Calls the nodes of a group directly, for their statuses or for a step of its administration.
  *
  * An ordinary request goes to the leader and is retried. Health reports, deletions and recoveries instead need to know
- * what each node says, also while there is no leader. `reportGroup` asks all members once, and returns each status, or
- * the reason why it is missing.
+ * what each node says, also while there is no leader. `reportGroup` asks all members, and returns each status, or the
+ * reason why it is missing.
  */
 
 import { isLaterFormat } from "../../bytes/later-format.ts";

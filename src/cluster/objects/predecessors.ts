@@ -50,7 +50,10 @@ export async function earlierObjects(
   return [...byPosition.values()].toSorted((one, other) => (one.position < other.position ? -1 : 1)).slice(0, limit);
 }
 
-/** A later deployment may have been a rehearsal, after which the former one has kept running. So the newer backup decides. */
+/**
+ * Whether the entry of a later deployment replaces that of a former one. The later deployment may have been a trial,
+ * after which the former one has kept running. So the newer backup decides.
+ */
 function supersedes({ state, lastBackup }: ObjectEntry, former: ObjectEntry): boolean {
   if (lastBackup === undefined) return state !== "present" || former.lastBackup === undefined;
   return lastBackup.timeMs >= (former.lastBackup?.timeMs ?? 0);

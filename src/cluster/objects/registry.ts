@@ -27,7 +27,10 @@ export interface ObjectBackup {
 
 export interface ObjectEntry {
   readonly group: string;
-  /** Null if the group is a hash, and its name is unknown. */
+  /**
+   * The name that the application has given the object. Null if the group is named after a hash of it, and the name
+   * itself is unknown.
+   */
   readonly name: string | null;
   /** The text of the id that this deployment gives to the name of a wrapped object. */
   readonly id?: string;

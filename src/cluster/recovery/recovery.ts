@@ -67,7 +67,8 @@ export async function recoverGroup(
   const latest = new Map([...seen, ...last.map((status) => [status.id, status] as const)]);
   const statuses = nodes.flatMap(({ member }) => latest.get(member.id) ?? []);
   const survivor = statuses.find(({ id }) => id === node);
-  // The response to an earlier request may have been lost: in that case the node repeats it.
+  // An earlier request may have recovered this node, and its response may have been lost. The group is then alive with
+  // this one member. That is no reason to refuse, and the node repeats its response.
   const isRecoveredAlone =
     survivor?.standing === "member" && survivor.generation > epochOf(survivor.groupId) && survivor.members.length === 1;
   if (proved !== undefined && !isRecoveredAlone) {

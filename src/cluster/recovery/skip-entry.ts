@@ -90,7 +90,8 @@ export async function skipEntry(
   }
   const marked = await step("mark");
   if (isMajority(marked.willing, voters)) {
-    // A node that has applied the entry all the same may only give up its state once a majority has another.
+    // A node may have applied the entry despite the first step. It may give up that state only once a majority has
+    // stored the skip, which this step tells it.
     if ((await step("decide")).willing.length > 0) return { ...named, nodes: marked.willing };
   } else if (marked.applied.length > 0) {
     throw wasApplied(entry, marked);

@@ -1,8 +1,8 @@
 /**
  * Numbers the attempts of one request.
  *
- * An attempt that the Worker has given up can still arrive, even after its retry. Each attempt of a write therefore
- * carries a number and the leader's term, so that a node can refuse an earlier one that arrives late.
+ * An attempt that the Worker has given up can still arrive, even after its retry. The attempts of a write that may be
+ * repeated therefore carry a number and the leader's term, so that a node can refuse an earlier one that arrives late.
  */
 
 import { type Attempt, keylessMark } from "../../protocol/calls.ts";

@@ -1,5 +1,5 @@
 /**
- * Accounts for the memory of searches, since the slot of a request covers only one call.
+ * Accounts for the memory of searches, since a request reserves memory for only one open call.
  *
  * A search calls several nodes at once, for example to find their leader. During an outage thousands of requests would
  * do that together, and their open calls could fill the isolate's memory. So `NodeClient` counts each such call, and no

@@ -47,7 +47,10 @@ import {
 
 type Answer = Exclude<CallResult, Unserved>;
 
-/** Makes one call. Only a request that opens a socket needs its own. */
+/**
+ * Makes one call to the leader. The default is `NodeClient.call`, and a request that opens a socket passes its own
+ * function.
+ */
 export type LeaderAttempt = (leader: MemberSpecification, call: NodeCall) => Promise<CallResult>;
 
 /** Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result in time. */
@@ -83,7 +86,7 @@ export async function readLeaderStatus(nodes: NodeClient, target: Target): Promi
 
 /** The route of a request that only the leader can serve. */
 export class LeaderSearch implements Route<Answer> {
-  /** Whether other searches have kept this one from its last discovery. */
+  /** Whether this search had to skip its last discovery, because enough others were running. */
   isBehindOthers = false;
   readonly loop: RetryLoop;
   private readonly attempt: LeaderAttempt;
@@ -198,8 +201,9 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   /**
-   * Ends a request of several steps whose group was deleted and created again. After a recovery it continues. The epoch of a
-   * successor is above all generations of the deleted group.
+   * Throws `group_deleted` if the group was deleted and created again since an earlier step of this request. A forced
+   * recovery raises the generation too, but the request then continues. The epoch tells the two apart: that of a new
+   * group is above all generations of the deleted one.
    */
   private async refuseSuccessor(generation: number): Promise<void> {
     const { nodes, target, remainingMs } = this.loop;
@@ -220,8 +224,8 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   /**
-   * Asks all nodes for the leader, unless enough other requests do. This costs a write only time. If the write went to a random
-   * node instead, its outcome would be unknown if that node were down.
+   * Asks all nodes for the leader, unless enough other requests do. It would be faster to send a write to a random
+   * node, but its outcome would be unknown if that node were down.
    */
   discover(): Promise<MemberSpecification | undefined> {
     this.isBehindOthers = true;

@@ -1,9 +1,9 @@
 /**
  * Calls nodes, and learns the position, leader and members of their group from the responses.
  *
- * Each `ClusterClient` has one `NodeClient`, through which all its calls pass. It does not retry. It makes one call,
- * and records the outcome in the `GroupView` of that group, from which later requests choose their nodes. A node is in
- * doubt if it has failed a call, or has left one unanswered for too long.
+ * Each `ClusterClient` has one `NodeClient`, which makes its calls to nodes. It does not retry. It records the outcome
+ * of a call in the `GroupView` of that group, from which later requests choose their nodes. A node is in doubt if it
+ * has failed a call, or has left one unanswered for too long.
  *
  * The platform lets a request have six calls open, and queues further ones. A call to a node that hangs keeps its place
  * until its timeout, so much of this class avoids calling such a node twice. If no known node responds, the group may
@@ -42,8 +42,8 @@ import {
 } from "./transport/node-call.ts";
 
 /**
- * The calls for a status that a request has left open, by node. The platform lets a request wait for six
- * calls. So a further call to each node that hangs would soon keep the request from all others.
+ * The calls for a status that a request has left open, by node. The request reuses them, because further calls to nodes
+ * that hang would soon take all six of its calls.
  */
 export type OpenCalls = Map<string, Promise<CallResult>>;
 
@@ -152,8 +152,9 @@ export class NodeClient {
   }
 
   /**
-   * Sorts the nearest nodes first, then slow and stranded ones, and those in doubt last. Equally near ones keep their order. Such a node is asked for its
-   * status from time to time, because no request would find out that it is back.
+   * Sorts the nearest nodes first, then slow and stranded ones (see `node-health.ts`), and those in doubt last. Equally
+   * near ones keep their order. A node that is slow or in doubt gets no requests that would show its recovery, so this
+   * asks it for its status from time to time.
    */
   byDistance(target: Target, members: readonly MemberSpecification[]): readonly MemberSpecification[] {
     const { location } = this;
@@ -181,8 +182,10 @@ export class NodeClient {
   }
 
   /**
-   * Called when the nearest node has served a read, or opened a stream late. Only its status shows whether the group has a nearer member by now, and whether
-   * a late response was the fault of the node or of the read. An isolate without a location measures the other members instead.
+   * Checks in the background whether this node is still the best one for reads. Called when it has served a read, or
+   * has opened a stream late. Its status shows whether the group has a nearer member by now, and whether a late
+   * response was the fault of the node or of the read. An isolate without a location measures the other members
+   * instead.
    */
   reconsider(target: Target, member: MemberSpecification, tookMs: number): void {
     const view = this.view(target);
@@ -303,8 +306,8 @@ export class NodeClient {
   }
 
   /**
-   * Whether a later group has the name than the one whose deletion these nodes report. Founders that were away or emptied can
-   * report it while the successor lives on other nodes.
+   * Whether the group was created again after the deletion that these nodes report. The nodes in wrangler.toml can
+   * still report that deletion if they were away or emptied, while the new group runs on other nodes.
    */
   async hasSuccessor(target: Target, timeoutMs: number, attempts: readonly CallResult[]): Promise<boolean> {
     const deleted = attempts.flatMap((attempt) => deletedEpochIn(attempt) ?? []);

@@ -1,9 +1,10 @@
 /**
- * A linearizable read in one round trip to the nearest majority, which needs no leader and wakes no group.
+ * A linearizable read in one round trip to the nearest majority, which needs no leader and need not wake an idle group.
  *
- * Asking the leader for the value and the others for their term would be as fast, but an idle group has no leader in
- * memory. The leader still serves large results, concurrent reads of an isolate, tokens with a rate limit, and groups with
- * more than five voters.
+ * The Worker sends the query to all voters, and accepts the result if a majority returns the same one at the same
+ * index. Asking the leader for the value and the others for their term would be as fast, but an idle group has no
+ * leader in memory. The leader still serves large results, concurrent reads of an isolate, tokens with a rate limit,
+ * and groups with more than five voters.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -58,7 +59,8 @@ export class QuorumRead {
     const knownVoters = (): string[] => nodes.members(target).flatMap((one) => (isVoter(one) ? one.id : []));
     const asked = knownVoters();
     if (asked.length > maxVoters || !maySearch() || !view.beginQuorumRead()) return undefined;
-    // The calls outlast a short request, or a distant voter would seem lost.
+    // The calls get their full time even if the request has less, because a distant voter would otherwise seem lost.
+    // The request then gives up by a timer of its own.
     const giveUp = (): void => this.outcome.resolve(undefined);
     const timer = target.timeoutMs < firstDiscoveryMs ? setTimeout(giveUp, target.timeoutMs) : undefined;
     const call = {

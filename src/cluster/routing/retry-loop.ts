@@ -1,10 +1,10 @@
 /**
  * Makes the attempts of one request, as the retry policy decides.
  *
- * Each read, write or opening of a stream runs in a `RetryLoop`. A `Route` chooses the node of each attempt:
- * `LeaderSearch` if only the leader can serve it, and otherwise `NodeRounds`. After a failure, the functions of
- * `retry-policy.ts` decide whether another attempt follows. The loop owns the deadline and the pauses, and builds the
- * error, which says whether a write may still take effect. docs/internals/retries.md gives an overview.
+ * A write, a read at one node, or the opening of a stream runs in a `RetryLoop`. A `Route` chooses the node of each
+ * attempt: `LeaderSearch` if only the leader can serve it, and otherwise `NodeRounds`. After a failure, the functions
+ * of `retry-policy.ts` decide whether another attempt follows. The loop owns the deadline and the pauses, and builds
+ * the error, which says whether a write may still take effect. docs/internals/retries.md gives an overview.
  */
 
 import { systemGroup } from "../../env.ts";
@@ -92,8 +92,8 @@ export class RetryLoop {
   private backoff: Backoff | undefined;
   private attempts: Attempts | undefined;
   /**
-   * An index that was applied before the first attempt that may have taken effect was sent. When a write without an
-   * idempotency key is repeated, the leader searches its log from there for that attempt.
+   * When a write without an idempotency key is repeated, the leader searches its log for the earlier attempt, from this
+   * index on. It is the highest applied index that was known before the first attempt with an unknown outcome.
    */
   private sinceIndex = 0;
 

@@ -19,7 +19,7 @@ import { isOverloaded, type NodeCall, type Position, type Unserved } from "./tra
 
 /** How long a node may take to return its status: two round trips around the world. */
 export const firstDiscoveryMs = 600;
-/** The same for a node that is overloaded. */
+/** The limit up to which that time grows, for nodes that may be overloaded. */
 export const maxDiscoveryMs = 5000;
 /** If a search for the leader takes longer than this, the cause may be more than an election. */
 const maxElectionMs = 2000;
@@ -54,8 +54,12 @@ const maxBackoffMs = 80;
 const maxLateBackoffMs = 1000;
 
 /**
+ * How each kind of call is retried.
+ *
+ * `hasEffect`: whether the call can change something, so that an unknown outcome makes its error ambiguous.
  * `mayRepeat`: whether another attempt may follow one whose outcome is unknown.
- * `growth`: a timeout makes the next attempt so many times as long. Null if each attempt has all the time of its request.
+ * `growth`: a timeout makes the next attempt so many times as long. Null if each attempt has all the time of its
+ * request.
  */
 export const callKinds = {
   read: { hasEffect: false, mayRepeat: true, growth: patienceFactor },

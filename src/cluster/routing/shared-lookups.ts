@@ -3,7 +3,10 @@
 import { Deadline } from "../../support/time.ts";
 import { Waiters } from "./waiters.ts";
 
-/** The platform may have ended a lookup with its request, so after this time one more begins. */
+/**
+ * How long other requests wait for a running lookup. The platform may have ended it with its request, so after this
+ * time one more begins.
+ */
 const aloneMs = 1500;
 
 export class SharedLookups {

@@ -17,7 +17,10 @@ function pollMsAt(place: number): number {
  * its client to itself, and many timers would hold back its clock.
  */
 export class Waiters {
-  /** With the end of its wait, the oldest first. Most have none, and an empty map takes memory. */
+  /**
+   * The waiting calls, each with the end of its wait, the oldest first. Created on demand, because most instances have
+   * none, and an empty map takes memory.
+   */
   private waiting: Map<{ wake?: () => void }, number> | undefined;
   private sinceMs = 0;
 

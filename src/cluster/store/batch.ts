@@ -4,9 +4,9 @@
  * A batch is a list of operations from one request, its lines. Each line succeeds or fails by itself, but they take
  * effect in their order. The route for batches runs a `Batch`, and streams of commands use the functions before it.
  *
- * All writes go to the leader in one call, each as its own entry. Reads need no entry. They run afterwards, each at the
- * revision that the write before it has returned, so a read sees the earlier lines and none of the later ones. With an
- * idempotency key, a retry of the batch gets the same results.
+ * The writes go to the leader together, each as its own entry. A read that follows a write runs afterwards, at the
+ * revision that this write has returned, so it sees the earlier lines and none of the later ones. With an idempotency
+ * key, reads get entries too (`encodeLine`), so that a retry of the batch gets the same results.
  */
 
 import type { CommandResult, TxnOperation } from "../../kv/model.ts";

@@ -1,5 +1,5 @@
 /**
- * Reads a value that its request keeps beyond the next call to a node, where an answer stops counting.
+ * Reads a value and reserves memory for it, for a request that keeps it during further calls.
  *
  * The isolate's memory budget counts an answer only until its request makes the next call. A copy or a revert reads a
  * value, and then makes further calls before it writes that value again. So it reserves memory for the value here.

@@ -25,8 +25,9 @@ const queryKeys = 250;
 const lateExpiryMs = 5000;
 
 /**
- * The remaining time of a lease at a time at which one of its keys existed. The terms may be those of another renewal: after a
- * later one the lease had no more than its time to live, and a lease that has outlived its terms was renewed.
+ * The time that a lease had left at `timeMs`, when one of its keys is known to have existed. The terms may be those of
+ * another renewal than the one in force then. If they are of a later one, the result is limited to the TTL. If they
+ * ended well before `timeMs`, the lease must have been renewed, and gets its whole TTL.
  */
 export function leftMsAt({ ttlMs, expiresAtMs }: Omit<LeaseTerms, "isOwn">, timeMs: number): number {
   if (timeMs > expiresAtMs + lateExpiryMs) return ttlMs;
@@ -39,7 +40,8 @@ export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
   if (found === null) return Date.now();
   const { times, nowMs } = found;
   if (revision === 0) return nowMs;
-  // A revision to which a restore has skipped has no change, and so no time. By the time 0, keys have their whole time to live left.
+  // A revision to which a restore has skipped has no change, and so no time. With the time 0, `leftMsAt` gives each key
+  // its whole TTL.
   return times[0]?.revision === revision ? times[0].timeMs : 0;
 }
 
@@ -70,7 +72,10 @@ export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): P
   return found;
 }
 
-/** Takes items of a revision that are gone now. Returns false if each has lasted until the end of the lease that it had then. */
+/**
+ * For items that existed at `revision` and are gone now. Returns false if each has lasted until the end of the lease
+ * that it had then.
+ */
 export async function hasEndedEarly(ask: Ask, gone: readonly Item[], revision: number): Promise<boolean> {
   const leases = await readLeases(ask, gone, revision);
   if (leases.includes(null)) return true;

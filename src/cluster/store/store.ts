@@ -66,8 +66,9 @@ export interface Repetition {
   /** A string is a key without a session. */
   readonly idempotencyKey?: IdempotencyKey | string | null;
   /**
-   * The command may take effect several times, in any order with others. That excludes one that ends or creates something by
-   * a name which can be used again in between: see `exactlyOnce`.
+   * Whether the command may take effect several times, in any order with others. That is not true of a command that
+   * creates or ends something by a name, if another client can use that name in between. Such a command needs
+   * `exactlyOnce`.
    */
   readonly harmless?: boolean;
 }
@@ -363,7 +364,10 @@ const maxFewKeys = 4;
 /** The default length of a page. */
 const maxShortPage = 100;
 
-/** Whether each voter may be asked. The result must follow from the log alone, so no query that reads the time qualifies. */
+/**
+ * Whether a query suits a quorum read, in which each voter runs it. It must be cheap. Its result must also follow from
+ * the log alone, so no query that reads the time qualifies.
+ */
 function isShort(query: Query): boolean {
   if (query.kind === "getMany") return query.keys.length <= maxFewKeys;
   if (query.kind === "list") return query.after === null && (query.keysOnly || query.limit <= maxShortPage);

@@ -47,7 +47,7 @@ export abstract class RecordCache<Value> {
   protected readonly cluster: ClusterClient;
   /** The oldest first. */
   private readonly known = new Map<string, Known<Value>>();
-  /** Apart from the known ones, so that guesses do not displace them. */
+  /** The ids that were not found. They are kept apart, so that guessed ids do not displace real records. */
   private readonly unknown = new Map<string, Known<Value>>();
   private readonly share = isolate.memory().share("caches");
   private readonly lookups = new SharedLookups();

@@ -7,8 +7,9 @@ import { parsePoint, type SeenMessage, type WatchPoint } from "./watch-cursor.ts
 type Open = (options: WatchOptions) => Promise<StoreWatch>;
 
 /**
- * The watches of one client wait for each other, so a node may give one up although the client reads. The reader learns that
- * only when it is ready for more, and the history still has its events.
+ * Reopens a watch after the last event that was read. The watches of one client wait for each other, so a node may
+ * cancel one as slow although the client reads. The reader sees that message only when it is ready for more, and the
+ * history still has the missed events.
  */
 export class PatientWatch {
   /** The store's revision at the start of the watch. */

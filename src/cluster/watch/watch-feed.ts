@@ -2,7 +2,8 @@
  * Distributes the events of one wide watch among many narrow ones in the Worker.
  *
  * An etcd client can open thousands of watches, and a stream from a node for each would cost too much. So `WatchPool`
- * opens one watch of all keys that the client may read. That is the feed, and the client's watches are its members.
+ * opens one watch of a whole range that the client may read. That is the feed, and the client's watches within that
+ * range are its members.
  *
  * The feed links the events it receives into one list, and each member takes those of its range at its own pace. To
  * bound the memory, the feed stops reading when it is too far ahead of its slowest member. It also keeps its latest
@@ -18,7 +19,10 @@ import type { PatientWatch } from "./patient-watch.ts";
 import { memoryOfEvents } from "./event-memory.ts";
 import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
 
-/** How far a feed reads ahead of its slowest member. Events are views of their messages, so unwanted ones count too. */
+/**
+ * How far a feed reads ahead of its slowest member. The events that no member wants count too, because any event keeps
+ * its whole message in memory.
+ */
 export const maxLagBytes = 4 * 1024 * 1024;
 /** How much of its latest events a feed keeps, for members that start a moment ago. */
 const maxRecentBytes = 1024 * 1024;
@@ -38,7 +42,7 @@ interface Link {
   next: Link | null;
 }
 
-/** The events that a member has not taken: so many of those from `first` on. */
+/** The events that a member has not taken: the first `count` events that it wants, from `first` on. */
 interface Backlog {
   readonly first: Link;
   count: number;

@@ -1,7 +1,7 @@
 /**
  * Serves any number of watches of one client with a few streams from the nodes.
  *
- * An etcd client multiplexes its watches over one connection, and each such connection has a `WatchPool`. The first few
+ * An etcd client multiplexes its watches over one call of `Watch`, and each such call has a `WatchPool`. The first few
  * watches get a stream from a node each. Further ones become members of a feed, which is one wide watch whose events
  * the Worker distributes (`WatchFeed`). A member that needs older events than its feed has catches up over a stream of
  * its own, and then joins.
@@ -60,8 +60,9 @@ interface SharedFeed {
 }
 
 /**
- * A few watches have a stream of their own. The others share a feed of all keys that the caller may read. That costs the
- * events that none of them wants, but a stream costs a call, memory in the Worker, and one of the places at a node.
+ * A few watches have a stream of their own. The others share one feed for each range that the caller may read. A feed
+ * also receives events that no member wants. But each stream costs a call, memory in the Worker, and one of the limited
+ * places at a node.
  */
 export class WatchPool {
   /**

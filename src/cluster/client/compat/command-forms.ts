@@ -40,9 +40,12 @@ export function sendWithFallbacks(
 }
 
 /**
- * Nodes of 0.1.0 know no origins. The leader accepts them after it has heard from every member that its code knows them: in a new group within
- * milliseconds, during a deploy later. Until then a command is sent without its origin. But one with a quota may not take
- * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
+ * Sends commands with their origin, and again without it if the store refuses that form. Nodes of 0.1.0 know no
+ * origins, so the leader accepts them only after every member has reported that its code does. In a new group that
+ * takes milliseconds, and during a deploy longer.
+ *
+ * Two kinds of command can't do without their origin: one with a quota must not take effect unchecked, and a new
+ * session belongs to its author. These are retried until the timeout, and then fail as `unavailable`.
  */
 function sendNamed(
   named: readonly Uint8Array[],
@@ -64,7 +67,10 @@ function sendNamed(
   });
 }
 
-/** Whether nodes that know origins may not know the command. Its sender then uses earlier ones. */
+/**
+ * Whether the command itself is newer than origins, so that its refusal need not be due to the origin. Its sender then
+ * falls back to earlier commands.
+ */
 function hasOtherWay(command: Uint8Array): boolean {
   const body = decodeCommand(command)?.body;
   return (

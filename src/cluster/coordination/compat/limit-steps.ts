@@ -54,7 +54,10 @@ interface Calls {
   read(): Promise<StoredWindow>;
   /** Proposes a transaction under the idempotency key of the call. */
   propose(txn: TxnOperation): Promise<NodeAnswer>;
-  /** Whether the store may have counted the call already. Only the log can then refuse it. */
+  /**
+   * Whether an earlier attempt may have been counted. The window may then be full because of this very call, so a read
+   * can't refuse it. Only a command with its idempotency key can.
+   */
   readonly mayBeCounted: boolean;
 }
 
@@ -77,8 +80,9 @@ export async function countInSteps(command: LimitCommand, calls: Calls): Promise
 }
 
 /**
- * Whether the result of a `limit` command leaves the call to the steps: the rules have no such command, or an earlier attempt
- * was a transaction, because the format had not been raised yet.
+ * Whether the call must continue with `countInSteps` after this result of a `limit` command. Either the group's rules
+ * have no such command, or the store has returned the result of an earlier attempt that was a transaction, because the
+ * format had not been raised yet.
  */
 export function needsSteps(result: CommandResult | undefined): boolean {
   return isUnsupported(result) || result?.status === "txn" || hasMetBound(result);
@@ -133,7 +137,8 @@ function slidingAdmission(command: LimitCommand, stored: StoredWindow): TxnOpera
   const total = itemAt(stored, totalKey);
   const [oldest = sliceKey] = [sliceKey, ...uses.map(({ key }) => key)].toSorted(compareBytes);
   const ended = keysBetween(windowKey(command, "/"), oldest);
-  // The keys outlast every request in flight. So a total that was missing cannot come and go before this commit.
+  // The keys outlast every request in flight. So if the total was missing at the read, it can't be created and expire
+  // again before this commit.
   const ttlMs = windowMs + sliceMs + repetitionWindowMs;
   const isSameTotal = total === undefined ? [] : [keyHas(totalKey, "create", total.createRevision)];
   return when(

@@ -32,9 +32,12 @@ export async function rankByRange({ store, span }: Queue, token: number): Promis
 }
 
 /**
- * Before the rules of 0.5.0 no command counts the earlier keys, so the waiter is deleted only if all holders still exist. That
- * fails if they change faster than a round trip, or are too many to compare. The waiter is then refused after a random number
- * of attempts, and leaves with its lease. Because waiters don't leave in their order, a free slot soon reaches one that uses it.
+ * Removes a waiter unless it is among the oldest `slots`. Before the rules of 0.5.0, no command can count the earlier
+ * keys. So this reads the holders, and deletes the waiter only if they all still exist.
+ *
+ * That fails if the holders change faster than a round trip, or are too many to compare. The caller is then refused
+ * after a random number of attempts, and its waiter ends with its lease. Such waiters don't leave in their order, so a
+ * free slot soon reaches a waiter that uses it.
  */
 export async function giveUpInSteps(queue: Queue, waiter: Waiter, slots: number): Promise<QueuePosition> {
   for (let isFirst = true; ; isFirst = false) {

@@ -27,8 +27,9 @@ interface Inquiry {
 }
 
 /**
- * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
- * start an election. A leader that is in doubt counts when it has responded itself. Members that a response names are asked at once.
+ * Asks all nodes for their status, until one names a leader. If that leader is the suspect, this also waits for another
+ * voter, which can start an election. A leader whose last call has failed or is overdue counts only once it has
+ * responded itself. Members that a response names are asked at once.
  */
 export function askForLeader(
   nodes: NodeClient,

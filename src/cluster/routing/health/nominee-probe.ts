@@ -22,7 +22,10 @@ const [comparedRounds, patientMs] = [4, 2000];
 /** How often the result is sent until it arrives. The leader may be asking because most calls to it fail. */
 const endorsements = 10;
 
-/** Endorses the nominee if it responds to every probe in time, and else tolerates it if the leader is hardly better. */
+/**
+ * Probes the nominee, and reports to the leader. The nominee is `endorsed` if it responds to every probe in time, and
+ * `tolerated` if it fails hardly more probes than the leader. Otherwise nothing is sent.
+ */
 export async function probeNominee(
   bundler: CallBundler,
   { env, group, from = null }: NodeCall,

@@ -16,7 +16,10 @@ import { ageOf } from "./caller.ts";
  * wait in the same queue.
  */
 export const maxQueuedCalls = 128;
-/** A full window lets one call pass after so long. Its calls may all be lost, or wait for something at the node. */
+/**
+ * While a node has the most unanswered calls, one more may pass at this interval. Otherwise no response might ever free
+ * a place, because those calls may all be lost, or wait for something at the node.
+ */
 const probeMs = 100;
 const callBytes = 8 * 1024;
 /** If a node gets no further calls, its unanswered ones stop counting towards the isolate's memory after this time. */
@@ -50,7 +53,11 @@ export class CallWindow {
     return true;
   }
 
-  /** @param sent its value when the call began that has now got a response */
+  /**
+   * Records a response.
+   *
+   * @param sent the value of `sent` when its call began
+   */
   responded(sent: number): void {
     if (sent <= this.taken) return;
     this.taken = sent;
@@ -63,8 +70,8 @@ export class CallWindow {
 }
 
 /**
- * How many calls a node gets before it has responded. The call for its status takes one more of the request's six, and
- * the search at the other nodes needs the rest.
+ * How many calls a leader gets before it has responded. The platform lets a request have six calls open. The call for
+ * the leader's status takes a third one, and the search at the other nodes needs the rest.
  */
 const maxFirstCalls = 2;
 /** Calls that begin within this time fill one or two bundles. */

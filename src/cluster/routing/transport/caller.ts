@@ -84,8 +84,9 @@ export class BlockedCallers {
 const stepMs = 400;
 
 /**
- * Estimates whether a call still waits for the six of its caller. The platform starts calls in their order. So while earlier calls
- * to other groups are answered late, a node's silence proves nothing, and questions about it would only lengthen the queue.
+ * Estimates whether a call is still in the platform's queue, because its caller has six others open. The platform
+ * starts calls in their order. So while earlier calls to other groups are answered late, a node's silence proves
+ * nothing, and calls to check that node would only lengthen the queue.
  */
 export class Backlog {
   private latest = { group: "", beganMs: 0, endedMs: Number.NEGATIVE_INFINITY };

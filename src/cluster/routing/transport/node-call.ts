@@ -32,9 +32,15 @@ import type { AnswerHolder, Share } from "../../../support/memory.ts";
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export interface KeepAlive {
   (work: Promise<unknown>): void;
-  /** Whether the caller has proved to be a Worker. Only then may another request send its calls, since it has no gates to pass. */
+  /**
+   * Whether the caller has proved to be a Worker. Only then may another request send its calls in a bundle, because
+   * those of a Durable Object would bypass its input and output gates.
+   */
   readonly isWorker?: boolean;
-  /** Whether the caller has the six calls of its request to itself, as a request to the HTTP API has. */
+  /**
+   * Whether no other work competes for the six calls that the platform lets a request have open. True for a request to
+   * the HTTP API.
+   */
   readonly isSoleCaller?: boolean;
 }
 
@@ -82,8 +88,8 @@ export type CallResult =
       readonly wasArriving?: boolean;
     }
   /**
-   * The platform has too many calls queued for this object, and did not deliver this one. If it was a retry of its own, an
-   * earlier attempt may have reached the object (`retriedPaths`).
+   * The platform has too many calls queued for this object, and did not deliver this one. But the platform retries some
+   * calls by itself (`retriedPaths`), and an earlier attempt of those may have reached the object.
    */
   | { readonly kind: "overloaded" };
 

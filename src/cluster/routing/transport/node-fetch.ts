@@ -58,7 +58,8 @@ async function callUntil(
     }
     const result = readAnswer(response.status, response.headers, await readBody(response));
     if (share !== undefined) return withShare(result, share);
-    // An object that runs 0.1.0 again has refused the call because of its method.
+    // A short body can travel without a POST (`requestParts`). An object that runs 0.1.0 again refuses that method, so
+    // the call is repeated as a POST.
     if (request.method === "POST" || !isBadRequest(result)) return result;
     return await callUntil(signal, member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {

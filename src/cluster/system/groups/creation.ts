@@ -7,7 +7,8 @@
  * the new group begins, and its first nodes, the founders. The new group is the successor of the deleted one, and has a
  * higher epoch.
  *
- * The route `PUT /v1/groups/:group` and restores call this module.
+ * The route `PUT /v1/groups/:group` calls `createGroup`. Restores and the administration of replicated objects use
+ * `placeGroup` too.
  */
 
 import { stampOf } from "../../../kv/operations.ts";
@@ -106,7 +107,10 @@ async function awaitFormerNodes(
   throw new ApiError("unavailable", message);
 }
 
-/** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
+/**
+ * A new group takes its first index and other numbers from the clock. If the clock is behind the numbers of the deleted
+ * group, the new one begins this far beyond them instead.
+ */
 const skippedMs = 60_000;
 
 /** Returns a group whose epoch, generation and numbers are above those of the deleted one. */

@@ -22,9 +22,11 @@ export function stageOf({ present, deleted }: Partial<GroupEntry>): number {
 }
 
 /**
- * Returns the entry that the directory has afterwards. It never goes back, and never calls a group with data deleted.
+ * Advances the directory's entry towards `saved`, and returns the entry that the directory has afterwards. It never
+ * returns to an earlier stage, and never marks a group with data as deleted.
  *
- * @param endsRights whether the present tokens and users count as older than a deletion that the entry shows
+ * @param endsRights whether the present tokens and users lose the group if the entry shows a deletion, because they
+ * count as older than that
  */
 export async function reconcile(
   cluster: ClusterClient,
@@ -69,7 +71,8 @@ async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEnt
   if (stageOf(saved) !== stageOf(deleted)) return living;
   // A successor can't be taken back, so a group that does not respond must not count as one.
   if (await isWritten(cluster, target)) return living;
-  // Unless they learn of the deletion, they accept writes that no trigger backs up and that a new group of this name erases.
+  // The nodes must be told of the deletion. Otherwise they would accept writes that no trigger backs up, and that a new
+  // group of this name erases.
   return { ...deleted, unfinished: { epoch: savedEpoch, nodes: target.members.map(({ id }) => id) } };
 }
 
@@ -88,7 +91,10 @@ export async function readLife(
 /** Long enough for the first election of a group. */
 const maxCheckMs = 3000;
 
-/** The directory learns of a group only a moment after its first use. True if the group does not respond. */
+/**
+ * Asks the group itself whether it was ever written to, because the directory learns of a group only a moment after its
+ * first use. True if the group does not respond.
+ */
 export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
   const answer = await isWritten(cluster, within(target, maxCheckMs)).catch(returning());
   if (answer instanceof ApiError && answer.code === "group_not_found") throw answer;

@@ -26,8 +26,9 @@ const batchGroups = 50;
 const unlisted = "_unlisted/";
 
 /**
- * No request waits for the work of another one, because the platform ends that soon after its response. A group that is not
- * registered in time is registered with a later request to any group, or by the next cron trigger.
+ * Registers groups in the background of the request that has used them. No request waits for the attempt of another
+ * one, because the platform ends that attempt soon after its response. A group that is not registered in time is
+ * registered with a later request to any group, or by the next cron trigger.
  */
 export class GroupRegistrar {
   private readonly cluster: ClusterClient;

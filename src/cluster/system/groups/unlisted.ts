@@ -33,7 +33,8 @@ export async function eraseUnlisted(cluster: ClusterClient, target: Target): Pro
     const message = `Nothing was erased: ${silent.join(", ")} did not respond, and could keep serving this object. Call delete() again later. restore() needs no deletion.`;
     throw new ApiError("node_unreachable", message, { ambiguous: false });
   }
-  // The next object takes its generation from this number. Isolates ignore one below that of a recovery.
+  // The next group of this name takes its generation from this epoch. Isolates ignore a generation below the one that
+  // they know, so the epoch must also reach that of any forced recovery.
   const epoch = Math.max(
     found.epoch,
     found.generation,

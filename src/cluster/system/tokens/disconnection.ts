@@ -1,8 +1,9 @@
 /**
  * Ends the open connections of a token at the nodes that serve them.
  *
- * A node serves a WebSocket without the Worker, so it does not notice that a token was changed or deleted. The routes
- * for tokens therefore call every node of every group that the token could use.
+ * A node serves a WebSocket without the Worker, so it does not notice that a token was changed or deleted. If the
+ * request has the parameter `disconnect`, the routes for tokens therefore call the nodes of each group that the token
+ * could use.
  */
 
 import { internalPath } from "../../../protocol/calls.ts";
@@ -15,7 +16,7 @@ import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
 import { tellNodes } from "../../members/node-status.ts";
 import type { Target } from "../../access/target.ts";
 
-/** For a connection that was authorized just before the change, and is still on its way to a node. */
+/** How long to wait for a connection that was authorized just before the change, and is still on its way to a node. */
 const travelMs = 250;
 const maxNodeMs = 2000;
 const pageGroups = 1000;

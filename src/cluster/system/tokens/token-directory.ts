@@ -1,8 +1,9 @@
 /**
  * Authorizes tokens by their records.
  *
- * The API and the bindings pass a token's id and secret, and get its `Access`. The record comes from the system group,
- * and is cached for a few seconds. The result can renew itself, so a long request notices that its token was revoked.
+ * The HTTP API and etcd's API pass a token's id and secret, and get its `Access`. The record comes from the system
+ * group, and is cached for a few seconds. The result can renew itself, so a long request notices that its token was
+ * revoked.
  */
 
 import type { Access } from "../../access/access.ts";
@@ -38,7 +39,8 @@ export class TokenDirectory extends RecordCache<Known> {
   async authorize({ id, secret }: ReadToken, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
     const { env, keepAlive, timeoutMs = 0 } = context;
-    // A caller that only prefers a newer record gives up while the former one is still valid.
+    // A caller that passes `maxAgeMs` only prefers a newer record. Its lookup gets the shortest timeout, so that it
+    // gives up while the former record is still valid.
     const renew = (maxAgeMs?: number): Promise<Access> =>
       check({ env, keepAlive, timeoutMs: maxAgeMs === undefined ? timeoutMs : 0 }, maxAgeMs);
     const check = async (lookup: LookupContext, maxAgeMs?: number): Promise<Access> => {

@@ -21,7 +21,10 @@ export interface UserToken {
   readonly tag: string;
 }
 
-/** The platform allows no more (2026-12). They take 50 ms of CPU time, and SHA-256 less than half of that. */
+/**
+ * The iterations of PBKDF2 for a new password. The platform allows no more (2026-12). They take 50 ms of CPU time with
+ * SHA-512, and less than half of that with SHA-256.
+ */
 const presentIterations = 100_000;
 const saltBytes = 16;
 const secretBits = 256;
@@ -44,7 +47,10 @@ export async function checkPassword(password: string, stored: StoredPassword | n
   return stored !== null && matchesSecret(await digestOf(secret), stored.sha256) ? secret : undefined;
 }
 
-/** The secret changes only with the password. The tag differs between users, so that one can't renew the token of another. */
+/**
+ * Returns the part of a user's token that changes with the group's `tokenSalt`, whereas the secret changes only with
+ * the password. The tag differs between users, so that one user can't make the old token of another valid again.
+ */
 export async function tagOf(name: string, tokenSalt: string | undefined): Promise<string> {
   return tokenSalt === undefined ? "" : await digestOf(`${tokenSalt}\n${name}`);
 }

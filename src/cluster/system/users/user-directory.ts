@@ -17,7 +17,10 @@ import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password
 import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./record.ts";
 import { findUsers } from "./user-store.ts";
 
-/** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
+/**
+ * Before a user is refused, the isolate reads the record again unless its copy is younger than this. The user may have
+ * been added a moment ago.
+ */
 const refusalAgeMs = 1000;
 
 /** The most memory for the cached rights of recent callers. An open request counts the rights that it uses itself. */
