@@ -12,7 +12,10 @@ export interface Connection {
   readonly mayWrite: boolean;
 }
 
-/** The group comes from the address and the prefix from an admin, so neither may become a command. */
+/**
+ * Quotes a word for the shell. The group comes from the page's address and the prefix from an admin, so neither may be
+ * run as a command when the user pastes the code.
+ */
 function quoted(word: string): string {
   return /^[\w./:%-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
@@ -47,7 +50,7 @@ export function snippetsFor({
       lines(`await raft.put(${name}, "world");`, `const value = await raft.getText(${name});`),
     ].join("\n");
 
-  // It reads RAFT_TOKEN by itself.
+  // raftctl reads RAFT_TOKEN by itself.
   const raftctl = `raftctl --url ${quoted(url)}${isDefault ? "" : ` --group ${quoted(group)}`}`;
   const word = `${key.startsWith("-") ? "-- " : ""}${quoted(key)}`;
   return {

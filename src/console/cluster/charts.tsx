@@ -65,7 +65,8 @@ function Chart({ title, lines, unit, times, figureOf = latest }: ChartOptions): 
   const chart = useRef<UPlot | null>(null);
   const [library, setLibrary] = useState<{ readonly default: typeof UPlot } | null>(null);
 
-  // The library is a fifth of the console, and only this view draws. If it fails to load, the captions still have the figures.
+  // uPlot is loaded on demand, because it is a fifth of the console's code and only this view uses it. If it fails to
+  // load, the captions still have the figures.
   useEffect(() => void import("uplot").then(setLibrary, reportError), []);
 
   useEffect(() => {

@@ -53,7 +53,8 @@ export function Facts({ session, item, isCurrent }: FactsOptions): VNode | null 
     // The keys of the lease are not needed, and can be many.
     return (await (await session.admin.request(`leases/${lease}`)).json()) as Omit<Lease, "keys">;
   }, `${lease} ${item.modRevision}`);
-  // The remaining time is that of the latest entry of the log.
+  // The node computes the remaining time from the latest cluster time that it knows, which can lag. So it is an upper
+  // bound.
   const left = terms && `at most ${formatDuration(terms.remaining_ms)} left of ${formatDuration(terms.granted_ttl_ms)}`;
   const facts: readonly (readonly [string, string | null])[] = [
     ["Changed", updatedAt === null ? null : formatTime(updatedAt) + (updatedBy === null ? "" : ` by ${updatedBy}`)],

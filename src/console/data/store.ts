@@ -1,10 +1,11 @@
 /**
  * Reads and writes keys of the group through the public API.
  *
- * All components of the console's data view call the store through these functions. A key can be any bytes, so they
- * pass it as a `name`, its text form for addresses (`names.ts`). A folder is a prefix that ends with `/`. Writes take
- * the version that the user has seen, and fail if the key has changed since. Where the client would round the numbers
- * in a key's metadata, they call the HTTP API directly.
+ * The components of the console's data view use these functions to list, read and change keys. A key can be any bytes,
+ * so they pass it as a `name`, its text form for addresses (`names.ts`). A folder is a prefix, usually one that ends
+ * with `/`. Saving, deleting or reverting a key takes the version that the user has seen, and fails if the key has
+ * changed since. Where the client would round the numbers in a key's metadata, the functions call the HTTP API
+ * directly.
  */
 
 import { percent } from "../../client/base/bytes.ts";

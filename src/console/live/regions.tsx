@@ -1,4 +1,7 @@
-/** Makes the regions of a local cluster sick, if it runs under the rules of Cloudflare's network. */
+/**
+ * Buttons that degrade a region of a local cluster or let it hang, if the cluster emulates Cloudflare's network
+ * (`--network`).
+ */
 
 import type { VNode } from "preact";
 import type { NodeState } from "../../client/index.ts";

@@ -8,9 +8,12 @@ import type { Writer } from "./writer.ts";
 
 export const shownMs = 20_000;
 const height = 64;
-/** A gap that is worth a number. */
+/** The shortest gap that is marked and labelled with its length. */
 const namedGapMs = 200;
-/** On a busy machine every write takes long. */
+/**
+ * A marked gap must also be this many times as long as the median one, because on a busy machine every write takes
+ * long.
+ */
 const unusual = 4;
 const labelWidth = 56;
 /** A write that took this long or longer has the full height. */
