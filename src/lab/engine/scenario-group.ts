@@ -2,8 +2,8 @@
  * Runs the commands of a scenario on a group of cores, one step at a time.
  *
  * A core is the Raft algorithm of one node, without I/O. A scenario is a script that decides when each node acts and
- * which messages arrive (`commands.ts`). The laboratory and the conformance tests use this class, and observe it as its
- * `Audience`.
+ * which messages arrive (`commands.ts`). The laboratory and the conformance tests use this class. An optional
+ * `Audience` observes its messages and the changes of its nodes.
  *
  * In a turn, a node does the work that follows from an event: it saves, applies and sends. As in the interaction tests
  * of etcd/raft, a node at first runs a turn only on command, and has a clock of its own. After `useRealTime`, its turns

@@ -72,7 +72,8 @@ function nodeView(group: ScenarioGroup, id: NodeId, campaign: Candidate | undefi
   const { role, term, log, configuration, deadlineMs, timing, leadership, current } = raft;
   const hasTimer = !down && role !== "leader" && Number.isFinite(deadlineMs);
   const isElected = role === "leader" && log.term(log.commitIndex) !== term;
-  // The core has no use for a public list of the votes.
+  // `votes` is a private field of `Candidate`, because the core does not need it elsewhere. TypeScript allows the
+  // access with brackets.
   const votes = !down && (isElected || current instanceof Candidate) ? campaign?.["votes"] : undefined;
   const voters = votes === undefined ? [] : members(configuration).filter((one) => isVoter(configuration, one));
   const peers = down || leadership === null ? [] : [...leadership.peers];
@@ -97,7 +98,10 @@ function stateOf(group: ScenarioGroup, id: NodeId): string {
   return role === "preCandidate" ? "pre-vote" : role;
 }
 
-/** A story lets no time pass in most steps, so new messages stand a little way along their link, one behind the other. */
+/**
+ * How far along its link a message is drawn. Most steps of a story let no time pass, so a new message would stay at its
+ * sender. It therefore begins a little way along, and messages that were sent together are spaced out.
+ */
 function progressOf({ message, number, sentMs, dueMs }: Flight, flights: readonly Flight[], nowMs: number): number {
   const behind = flights.filter(
     (other) =>
