@@ -1,10 +1,10 @@
 /**
  * The follower: replicates the leader's log, and starts an election when it does not hear from a leader.
  *
- * Beyond the Raft paper, a follower forwards reads to its leader, and can be quiescent: when the leader of an idle
- * group proposes it, the follower stops its election timer, so that its Durable Object can leave memory. The leader
- * numbers its heartbeats in rounds, by which the follower tells a delayed message from one that wakes it. A new object
- * of this class is created for each change of role or term.
+ * Beyond the Raft paper, a follower asks its leader for the index that a read must wait for, and can be quiescent: when
+ * the leader of an idle group proposes it, the follower stops its election timer, so that its Durable Object can leave
+ * memory. The leader numbers its heartbeats in rounds, by which the follower tells a delayed message from one that
+ * wakes it. A node gets a new object of this class whenever it becomes a follower, or enters a later term as one.
  */
 
 import type { Core } from "./core.ts";
@@ -57,9 +57,10 @@ export class Follower implements Role {
   }
 
   /**
-   * How long after the last contact this node refuses its vote. A leader that asks for it has restarted and leads no
-   * more, so there is nothing to wait for. But if it fails soon after each election, the others have to start theirs
-   * first. Otherwise it would win again and again.
+   * How long after the last contact with its leader this node refuses its vote to a candidate. If the leader itself
+   * asks for the vote, it has restarted and leads no more, so there is nothing to wait for. The exception is a leader
+   * that has failed soon after its election. The other nodes then get time to campaign first, because it would
+   * otherwise win again and again.
    */
   private refusalMs(candidate: NodeId, lastContactMs: number): number {
     const { electionMinMs, electionMaxMs } = this.raft.timing;
@@ -68,9 +69,9 @@ export class Follower implements Role {
   }
 
   /**
-   * The peer has no leader, and cannot win because its log is behind. This node wakes, and the group with it: the
-   * leader then sends a member the missing entries, and tells any other node that it was removed. Otherwise the peer
-   * would ask forever.
+   * Called when this node has refused its vote to a peer whose log is behind, and which has no leader. A quiescent node
+   * then wakes, and the group with it. The leader sends the peer the missing entries if it is a member, and otherwise
+   * tells it that it was removed. Without this, the peer would ask forever.
    */
   onVoteRefused(_peer: NodeId, nowMs: number): void {
     if (this.quiescent) this.wake(nowMs);

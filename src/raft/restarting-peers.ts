@@ -1,9 +1,9 @@
 /**
  * Recognizes peers that restart again and again, by their pre-votes.
  *
- * A node campaigns soon after its start, and each pre-vote that a healthy node grants restarts that node's election
- * timer. So a peer that keeps crashing would always campaign before the healthy nodes, and none of them would ever be
- * elected. `VoteHandler` therefore grants such a peer no pre-vote until it has run for an election timeout.
+ * A node campaigns soon after its start, and a healthy node that grants such a pre-vote lets that campaign go first. So
+ * each new instance of a peer that keeps crashing would campaign before the healthy nodes. `VoteHandler` therefore
+ * grants such a peer no pre-vote until it has run for an election timeout.
  */
 
 import type { NodeId } from "./entry.ts";
