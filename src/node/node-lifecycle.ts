@@ -2,8 +2,8 @@
  * Starts, stops and deletes the node that a Durable Object stores.
  *
  * A Durable Object can be empty, contain a node, or be marked as deleted, and the platform can construct it anew before
- * any event. So `ReplicatedObject` calls `resume` for each event, which returns the running node or builds it from the
- * storage. `build` connects the `Node` with the platform: SQL, the alarm, and calls to other objects.
+ * any event. So whenever `ReplicatedObject` needs the node, it calls `resume`, which returns the running node or builds
+ * it from the storage. `build` connects the `Node` with the platform: SQL, the alarm, and calls to other objects.
  *
  * An instance is one start of the object. If the last instances have crashed, the node begins with a pause, in which it
  * takes no part in its group.
@@ -118,7 +118,8 @@ export class NodeLifecycle {
       const reason = messageOf(error);
       if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
       this.failedToStart(reason);
-      // A limit can begin between two statements of a state machine that creates or migrates its tables.
+      // When the account reaches one of Cloudflare's limits, statements are refused. That can happen in the middle of a
+      // state machine's creation or migration of its tables, so the abort undoes the earlier statements.
       if (stored !== null && isAccountLimit(platformRefusalOf(reason))) this.host.ctx.abort(reason);
       throw error;
     }
@@ -319,7 +320,8 @@ export class NodeLifecycle {
           const confirmed = await node.driver.proposals.confirm(nowMs + callTimeoutMs, nowMs);
           if (!confirmed.done) return confirmed;
         }
-        // Readers of the record call the node by its id alone, which must not create it in their own region.
+        // Readers of the `MemberRecord` know only the node's id, and a call without a location hint would create its
+        // object in the reader's region. So this call creates the object before the node is recorded.
         if (locationHint !== undefined && hintById(listed, id) === undefined && !isMember(membership.first, id)) {
           const callee = { group: stored.identity.group, node: id, hint: locationHint, budget };
           await callObject(env.RAFT_NODE, callee, internalPath.status, callTimeoutMs);

@@ -23,7 +23,10 @@ export class NodeTables {
   private tables: Tables | null = null;
   private deleted: { readonly epoch: number | null } | undefined;
 
-  /** Reads nothing: if the constructor of an object throws, the message of a WebSocket is lost, and no handler can close it. */
+  /**
+   * It does not read the storage, because a read can throw. If the constructor of a Durable Object throws, the
+   * WebSocket message that has woken it is lost, and no handler can close the socket.
+   */
   constructor(storage: DurableObjectStorage) {
     this.storage = storage;
   }
@@ -55,7 +58,7 @@ export class NodeTables {
     return this.tables ?? (this.deletedEpoch === null && this.has("raft_state") ? this.open() : null);
   }
 
-  /** Null if the record has no tables, and the caller adds nothing. */
+  /** Returns null if the caller only reads, and the record has no tables yet. */
   openMemberRecord(adds: boolean): MemberRecord | null {
     return adds || this.has("raft_members") ? new MemberRecord(this.storage.sql) : null;
   }

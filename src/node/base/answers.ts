@@ -1,10 +1,10 @@
 /**
  * Builds a node's HTTP responses to internal calls.
  *
- * The Worker and the peers call a node's Durable Object with `fetch`. Each response names the node, its term, its
- * applied index and the leader that it knows, so that callers learn where to send their next call. A refusal is a
- * response with `refusalStatus` and a JSON body. A bundle is one request with several calls, whose results are streamed
- * back as each becomes known.
+ * The Worker and the peers call a node's Durable Object with `fetch`. The headers of a response to the Worker name the
+ * node, its term, its applied index and the leader that it knows, so that callers learn where to send their next call.
+ * A refusal is a response with `refusalStatus` and a JSON body. A bundle is one request with several calls, whose
+ * results are streamed back as each becomes known.
  */
 
 import { endOfParts } from "../../bytes/parts.ts";
@@ -24,7 +24,7 @@ import { maxUntakenMs } from "../../protocol/stream.ts";
 import type { ChunkWriter } from "../streams/gated-streams.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
-/** The state of the responding node, which every response carries. */
+/** The state of the responding node, for the headers of a response. */
 export interface AnsweredBy {
   readonly node: string;
   /** The term of the known leader. Without a leader, the term of the last entry. */

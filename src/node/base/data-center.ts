@@ -1,8 +1,9 @@
 /**
  * Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`.
  *
- * A node's status shows where the node really runs, which can differ from its location hint. The isolate asks once,
- * when a status is first requested and `RAFT_TRACE_URL` is set.
+ * A node's status shows where the node really runs, which can differ from its location hint. If `RAFT_TRACE_URL` is
+ * set, the isolate asks when a status is first requested, and keeps the answer. After a failure it waits a minute
+ * before it asks again.
  */
 
 import { awaitUpTo, withTimeout } from "../../support/time.ts";

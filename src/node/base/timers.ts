@@ -11,8 +11,9 @@ import { nextEvent, type ObjectEvents } from "../../support/observed.ts";
 
 /**
  * The wall clock, in milliseconds since the epoch. When the system's clock is set back, this clock continues and stays
- * ahead by the difference, so timers neither stop nor jump. On Cloudflare `Date.now()` stands within an event, and in a
- * busy object for seconds (`OtherClocks`). Alarms still fire, and each one advances this clock to its time.
+ * ahead by the difference, so timers neither stop nor jump. On Cloudflare `Date.now()` does not advance within an
+ * event, and in a busy object it can stand still for seconds (`OtherClocks`). Alarms still fire meanwhile, and each
+ * alarm advances this clock to the time for which it was set.
  */
 export class MonotonicClock {
   private readonly read: () => number;
@@ -32,7 +33,10 @@ export class MonotonicClock {
     return Math.max(readMs + this.aheadMs, this.reachedMs);
   }
 
-  /** Called when the platform has shown that this time of this clock has come. */
+  /**
+   * Called when an alarm for this time has fired, which shows that the time has come. The clock shows no earlier one
+   * afterwards.
+   */
   reached(timeMs: number): void {
     this.reachedMs = Math.max(this.reachedMs, timeMs);
   }
@@ -185,7 +189,8 @@ export class ObjectTimers implements Timers {
     this.isReleasing = true;
     void this.nextEvent().then(() => {
       this.isReleasing = false;
-      // The clock may have stopped at a timer since. The end of that one tries again.
+      // Another timer may have come due meanwhile, and the clock does not pass it. When that timer ends, it calls this
+      // method again.
       if (this.isAnyDue()) return;
       const delayed = this.delayed ?? [];
       this.delayed = null;

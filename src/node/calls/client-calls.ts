@@ -1,9 +1,9 @@
 /**
  * Handles the Worker's calls to a node.
  *
- * `ReplicatedObject.fetch` handles the frames of peers and the calls that create or delete a node. It passes all other
- * calls to `answerClient`: writes, reads, streams, the status, and changes of the members or the leader. `internalPath`
- * describes each of them.
+ * `ReplicatedObject.fetch` passes the everyday calls to `answerClient`: writes, reads, streams, the status, and changes
+ * of the members or the leader. `internalPath` describes each of them. Raft's messages, the creation, recovery and
+ * deletion of nodes, exports and diagnoses are handled elsewhere.
  *
  * The headers of these calls also carry what the caller has noticed, such as a leader that it can't reach. This module
  * passes that to the detectors in `leadership/`. In the other direction, a response can name a nominee: a voter that
@@ -49,7 +49,9 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   const { path, request } = call;
   const { headers } = request;
   const missed = headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect);
-  // The call of a peer does not show that Workers reach this node.
+  // `missed` is a leader that the caller can't reach. The caller also says whether it has lately had a prompt response
+  // of this node (`unheard`), and whether its last call to it has failed (`lossy`). A `callBack` comes from a peer, so
+  // it does not show that Workers reach this node.
   if (path !== internalPath.callBack) {
     const isHeard = !headers.has(internalHeader.unheard);
     node.outages.called(missed, isHeard, membersCalls.has(path));
@@ -143,7 +145,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (believesIdleFollowers(headers)) node.driver.raft.forgetStoredLeader();
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
-      // The election timeout of an active follower can be longer than the request.
+      // The caller could not reach the leader `suspect`. An active follower probes that leader at once, because its
+      // election timeout can be longer than the caller waits.
       if (suspect !== null && !node.driver.raft.quiescent) void node.leaderProbe.check(suspect);
       const tolerated = headers.get(internalHeader.tolerated);
       if (tolerated !== null) node.leaderPlacement.tolerated(tolerated, headers.get(internalHeader.from));

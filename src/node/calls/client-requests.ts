@@ -1,10 +1,10 @@
 /**
  * Admits the requests of clients to a node, and passes them to its driver.
  *
- * Writes and reads reach a node as single calls, in bundles and over WebSockets. All of them pass through
- * `ClientRequests`, which checks membership and size, and turns the caller's timeout into a deadline. It then hands
- * them to the driver, which runs Raft. Afterwards it counts the outcome, and lets the node free the space and memory
- * that the request has used.
+ * Writes and reads reach a node as single calls, in bundles and over WebSockets. They pass through `ClientRequests`,
+ * which checks the size of commands, and turns the caller's timeout into a deadline. It then hands them to the driver,
+ * which runs Raft. Afterwards it counts the outcome, and lets the node free the space and memory that the request has
+ * used.
  */
 
 import {
@@ -55,8 +55,9 @@ const logEveryMs = 10_000;
 const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
 
 /**
- * A write passes these gates in this order: the node's membership, the caller's rate, the order of its attempts (`WriteAttempts`),
- * and its size. `Proposals` then checks the load and the space.
+ * Before a write arrives at `proposeAll` by HTTP, `answerClient` has checked the node's membership
+ * (`nonMemberRefusal`), the caller's rate (`rates`), and the order of the write's attempts (`WriteAttempts`). This
+ * class checks its size, and `Proposals` then checks the load and the space.
  */
 export class ClientRequests {
   readonly rates = new RequestRates();
@@ -96,8 +97,8 @@ export class ClientRequests {
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
-    // `lags` records the offset of the cluster time by a change of the configuration. A new leader accepts no such
-    // change before its first commit, so the check is repeated.
+    // `lags` records how far the cluster time is behind the wall clock, and needs a change of the configuration for
+    // that. A new leader accepts no such change before its first commit, so the check is repeated after the commit.
     if (outcomes.some(({ done }) => done)) this.lags.check(this.host.driver, this.host.nowMs());
     // A write may have left a storage short of space.
     this.host.capacity.reclaim();

@@ -131,7 +131,8 @@ export class ExportCalls {
     const { driver } = node;
     const { log } = driver.raft;
     const nowMs = node.nowMs();
-    // Commands that wait may still create a table.
+    // Committed commands that are not applied yet may create a table, so they are applied before the tables are
+    // checked.
     driver.current(nowMs);
     const unfit = store.exportRefusal();
     if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());

@@ -25,11 +25,14 @@ const bytesPerWrite = 240;
 /** So many attempts are stored when the leader becomes idle. */
 const keptAttempts = 256;
 
-/** For each write, an upper bound of the log's end at its last attempt. */
+/**
+ * What an idle leader stores about the attempts that it has taken, for its next instance. For each write it has a
+ * bound: an index that is at least the end of the log when the write's last attempt was taken.
+ */
 export interface AttemptSummary {
   /** The bound for the writes that are not listed. */
   readonly forgottenIndex: number;
-  /** The oldest first. Writes with the same tag share the later bound. */
+  /** The bounds of the latest writes, the oldest first. Writes with the same tag (`tagOf`) share the later bound. */
   readonly latest: readonly (readonly [tag: string, lastIndex: number])[];
 }
 

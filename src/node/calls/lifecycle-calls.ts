@@ -2,8 +2,8 @@
  * Handles calls that create a node, replace it, take it past an entry, recover its group, or delete it.
  *
  * A Durable Object exists as soon as it is called, but it contains a node only after one of these calls has created it.
- * A founder is a node of a group's first configuration, and is created by its first use. Later members are created when
- * a leader asks them to join.
+ * A founder is a node of a group's first configuration. It is created by its first use, or by the call `found` if the
+ * group replaces a deleted one. Later members are created when a leader asks them to join.
  *
  * A deleted group's name can be used again. The epoch tells such groups apart, so that a late call for the former group
  * changes nothing in the new one. `ReplicatedObject.fetch` dispatches the calls, and `NodeLifecycle` starts and stops
@@ -63,8 +63,9 @@ export class LifecycleCalls {
     const { lifecycle, env } = this;
     if (!isGroupName(group)) return "The group's name is missing or invalid.";
     if (!readMembers(env).some(({ id }) => id === node)) return unlistedMessage;
-    // Concurrent calls share one search. The search adds this node to the record of members, so a second one would find
-    // that entry.
+    // The group may already exist if this object has lost its storage, so the nodes in the group's `MemberRecord` are
+    // asked first. Concurrent calls share one such search. It adds this node to the record, and a second search would
+    // find that entry.
     this.groupSearch ??= findExistingGroup(env, group, node).finally(() => (this.groupSearch = null));
     const existing = await this.groupSearch;
     // Another call may have created the node in the meantime.

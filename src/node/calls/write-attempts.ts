@@ -6,8 +6,8 @@
  * (`LateAttempts`).
  *
  * A command with an idempotency key may then be proposed again, because the state machine recognizes the key. A command
- * without one gets an id at its end. For its retry, the leader searches its recent results and its log for that id. See
- * docs/internals/retries.md.
+ * without a key gets an id at its end, if the code of all members ignores such ids. For its retry, the leader searches
+ * its recent results and its log for that id. See docs/internals/retries.md.
  */
 
 import { type Attempt, type CallOutcome, keylessMark } from "../../protocol/calls.ts";
@@ -46,8 +46,8 @@ type WriteAttemptsHost = Pick<ClientRequestsHost, "driver" | "membership" | "now
 type Leadership = NonNullable<Raft["leadership"]>;
 
 /**
- * The attempts that a quiescent leader has stored. They are valid only in this term and at this end of the log, because
- * after a rollback 0.3.0 can keep the record without updating it.
+ * The attempts that a leader has stored when its group became idle (quiescent). They are valid only in this term and at
+ * this end of the log, because after a rollback, release 0.3.0 can keep the record without updating it.
  */
 interface StoredAttempts extends AttemptSummary {
   readonly term: number;
@@ -163,13 +163,15 @@ export class WriteAttempts {
   }
 
   /**
-   * Returns the outcome of the earlier attempts of such a command, or null if this leader has none of them. It accepts none any
-   * more, because this attempt has passed `lateAttemptRefusal`. So no log ever has the command twice.
+   * For the retry of a command without an idempotency key, returns the outcome of its earlier attempts, or null if this
+   * leader has none of them. This attempt has passed `lateAttemptRefusal`, so the leader refuses each earlier attempt
+   * that still arrives. So no log ever has the command twice.
    */
   private earlierOutcome(command: Uint8Array, { write, request }: Attempt, sinceIndex: number): CallOutcome | null {
     const { driver } = this.host;
     if (!driver.isActive) return notLeader;
-    // The entries of a prepared command do not show it.
+    // With `StateMachine.prepare`, the log has the effects of a command instead of its bytes, so a search can't find
+    // it.
     if (driver.preparation.isNeeded) return outcomeUnknown;
     if (this.mayHaveFirstRelease) return outcomeUnknown;
     driver.current(this.host.nowMs());

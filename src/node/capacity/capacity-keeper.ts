@@ -1,9 +1,10 @@
 /**
  * Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data.
  *
- * A node whose storage is full can't apply a committed command, and every node would fail at the same one. So the
- * leader has to refuse such a command before it is in the log. `Proposals` asks `check` for each command. The keeper
- * compares what the command may add with the size of each member's storage, which peers report in every response.
+ * A node whose storage is full can't apply a committed command, and nodes with equal limits would all fail at the same
+ * command. So the leader has to refuse such a command before it is in the log. `Proposals` asks `check` for each
+ * command. The keeper compares what the command may add with the size of each member's storage, which peers report in
+ * their responses.
  *
  * The thresholds are shares of a member's limit. From 80% on it is short of space, and the leader proposes commands
  * that delete old data (`StateMachine.spaceCommand`). From 90% on it is full, and commands that enlarge the state are
@@ -23,8 +24,9 @@ import { bytesBefore, isFarFromFull, type Mark, nearlyFull, reaches, reserve, ty
  */
 const fullLaterAt = 0.93;
 /**
- * The size of a command that frees space, and of what it adds before that. A command this small that does not enlarge
- * the state is proposed however full the storage is, because a limit can be lowered below the present size.
+ * A command that frees space may first have to write a little. It counts as small up to this length, and up to these
+ * added bytes. A small command that does not enlarge the state is proposed however full the storage is, because a limit
+ * can be lowered below the present size.
  */
 const small = { commandBytes: 8 * 1024, addedBytes: 256 * 1024 } as const;
 
@@ -55,10 +57,13 @@ export interface CapacityHost {
   ownSize(): StoreSize;
   /** Applies the committed commands that wait, and measures the storage for `ownSize`. */
   measure(): void;
-  /** Only measures it. */
+  /** Measures the storage for `ownSize`, without applying commands. */
   refreshSize(): void;
   readonly id: NodeId;
-  /** The other members, learners included. Not those that get no entries, because they have no space for their snapshot. */
+  /**
+   * The other members, learners included. It leaves out a member that needs a snapshot and has no space for it, because
+   * that member gets no entries.
+   */
   peers(): readonly NodeId[];
   /** Null if it is unknown. */
   sizeOf(peer: NodeId): StoreSize | null;
@@ -101,8 +106,8 @@ const stagingStopsAt = 0.97;
  */
 const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
 /**
- * Above this share, the store's timer does no optional work that adds data, because at `shortAt` the group begins to
- * delete old data.
+ * Above this share of the limit, the timer of the key-value store does no optional work that adds data, because at
+ * `shortAt` (80%) the group begins to delete old data.
  */
 const nearlyShortAt = shortAt - 0.1;
 /** Below this share, the next check can wait a little. */
@@ -110,8 +115,8 @@ const farFromShortAt = shortAt / 2;
 /** How long the leader continues to free space after it has refused a command. */
 const refusalCountsMs = 5000;
 /**
- * How often the leader asks a full peer for its size while it refuses commands. A quiescent group makes no other calls
- * that would show that the peer has space again. A command that waits for space sees two responses.
+ * How often the leader asks a full peer for its size while it refuses commands. An idle group makes no other calls that
+ * would show that the peer has space again. At this interval, a command that waits for space sees two responses.
  */
 const askEveryMs = 100;
 

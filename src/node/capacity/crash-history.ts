@@ -3,8 +3,9 @@
  *
  * After an exception in the state machine or a full disk, a node aborts its Durable Object, and the platform starts a
  * new instance. That would apply the same entry and fail again, in a tight loop. So `NodeLifecycle` records each crash
- * in the memory of the isolate. After repeated crashes the next instance begins with a pause, which doubles each time.
- * After a full disk it deletes what it can do without, and takes the size at which the disk was full as its limit.
+ * in the memory of the isolate. After repeated crashes the next instance begins with a pause, which doubles up to five
+ * minutes. After a full disk it deletes what it can do without, and takes the size at which the disk was full as its
+ * limit.
  */
 
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
@@ -36,9 +37,9 @@ interface Cap {
 
 const firstPauseMs = 1000;
 const maxPauseMs = 300_000;
-/** After this long without another one, a crash counts as the first. */
+/** If a node has not crashed for this long after its pause, its next crash counts as the first. */
 const calmMs = 60_000;
-/** How long such a size counts as the limit. A larger plan may have raised the platform's limit since. */
+/** How long the size of a `Cap` counts as the limit. A larger plan may have raised the platform's limit since. */
 const capHoldsMs = 3_600_000;
 const maxRemembered = 10_000;
 

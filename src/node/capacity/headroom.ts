@@ -2,9 +2,10 @@
  * Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the
  * space.
  *
- * The driver calls this class before each write. Near the limit it first deletes snapshots in transfer, which can be
- * sent again, and then a follower's applied log. It also limits how many missed entries a follower stores at once. A
- * cut is the state that a node preserves for an outgoing snapshot, by saving each row before a command changes it.
+ * The driver calls this class before it stores or applies entries. Near the limit it first deletes snapshots in
+ * transfer, which can be sent again, and then a follower's applied log. It also limits how many missed entries a
+ * follower stores at once. A cut is the state that a node preserves for an outgoing snapshot, by saving each row before
+ * a command changes it.
  */
 
 import { type Entry, entryBytes } from "../../raft/entry.ts";
@@ -81,14 +82,17 @@ export class Headroom {
       return false;
     });
     if (count <= 0) return count < 0 ? [append] : [];
-    // The core rejects the second one, so the leader continues at once instead of after its next heartbeat.
+    // The second append is empty, and follows the last entry of the original one. The core rejects it because entries
+    // are missing, so the leader sends them at once instead of after its next heartbeat.
     const end = { ...append, prevLogIndex: last.index, prevLogTerm: last.term, entries: [] };
     return [{ ...append, entries: entries.slice(0, count) }, end];
   }
 
   /**
-   * A node without a state does not help to commit entries, so a majority with states has each of them. The exception is a new
-   * leader that has to commit an entry before its state is new enough for this node.
+   * Whether a suspended node stores these entries. A node that has deleted its state to free space does not help to
+   * commit entries, so each committed entry is on a majority of nodes that have a state. The exception is a leader
+   * whose commit index is behind this node's applied index. Such a new leader has to commit an entry before its state
+   * is new enough to be sent here.
    */
   private storesWhileSuspended({ entries, commitIndex }: AppendEntries): boolean {
     const { log, votesWhileSuspended } = this.raft;

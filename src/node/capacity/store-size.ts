@@ -1,12 +1,12 @@
 /**
  * Tracks the sizes of the storages of a node and its peers.
  *
- * `StoreGauge` measures this node's database. Each call between nodes carries that size in a header, and `PeerSizes`
- * keeps what the peers have reported. From both, the leader's `CapacityKeeper` decides whether a command fits on every
- * member.
+ * `StoreGauge` measures this node's database. The calls with Raft's messages and their responses carry that size in a
+ * header, and `PeerSizes` keeps what the peers have reported. From both, the leader's `CapacityKeeper` decides whether
+ * a command fits on every member.
  *
- * Rows share pages, so the space that a command frees can't be forecast. A command is therefore admitted only while the
- * measured size and all that it adds stay below a mark, which is a threshold near the limit.
+ * Rows share pages, so the space that a command frees can't be forecast. The leader therefore counts only what a
+ * command adds to the measured size, and compares the sum with a mark, which is a threshold near the limit.
  */
 
 import { fullAt, shortAt, type StoreStatus } from "../../protocol/calls.ts";
@@ -15,7 +15,7 @@ import type { NodeId } from "../../raft/entry.ts";
 /** The space that is left at a mark: this share of the limit, and in a small store at least these bytes. */
 export type Mark = { readonly share: number; readonly bytes: number };
 
-/** From here on, a command is not accepted for what it is expected to free. */
+/** Beyond this mark, the leader no longer accepts a command merely because it is expected to free more than it adds. */
 export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
 /**
  * The last of the space is only for commands that leave nothing behind. It is enough for the rows of one step of a

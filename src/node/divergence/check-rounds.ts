@@ -40,7 +40,7 @@ interface Pace {
 const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 /** While a node has a state that was never compared. A part takes about 15 ms. */
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
-/** The pace of a first pass for which commands are waiting. */
+/** The pace of a first pass while commands wait for its end, which they may do after an upgrade (`CommandHold`). */
 const awaited: Pace = { ...firstPass, work: 4 * firstPass.work };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
@@ -66,7 +66,10 @@ export class CheckRounds {
   private count: number;
   private openedAtMs = 0;
   private checkedInRound: number;
-  /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
+  /**
+   * The last check: when it ended, and at which index it compared. The next check follows after `pauses` pauses, which
+   * is more than one if the last part took more work than planned.
+   */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
   private from: string;
   private pace: Pace;
@@ -77,8 +80,8 @@ export class CheckRounds {
     this.leader = leader;
     this.sinceMs = nowMs;
     this.hold = new CommandHold(nowMs);
-    // An instance that continues a term begins with the round that made the group quiescent. That round was too late
-    // for a check, so it counts as unchecked.
+    // A round is one of the leader's numbered heartbeats. A restarted leader that continues its term begins at the
+    // round that made the group idle. That round was too late for a check, so it counts as unchecked.
     this.checkedInRound = Math.max(0, leader.round - 1);
     // The ids of checks must rise within a term, also across a restart. Earlier checks were more than a millisecond
     // apart, so the cluster time is above all their ids.

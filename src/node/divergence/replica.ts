@@ -91,7 +91,7 @@ export class Replica {
   /** The leader whose latest call has asked for a report. */
   private askedBy: NodeId | null = null;
   private rounds: CheckRounds | null = null;
-  /** When blocked commands have last caused an extra heartbeat (`holdsCommands`). */
+  /** When this leader last sent an extra heartbeat, because commands were waiting for a check (`holdsCommands`). */
   private urgedAtMs = Number.NEGATIVE_INFINITY;
   private nextPassAtMs = Number.NEGATIVE_INFINITY;
 
@@ -364,7 +364,7 @@ export class Replica {
 
   private diverge(index: number, nowMs: number): void {
     const { applier, observer } = this.host;
-    // The core counts them as applied.
+    // The core counts the unapplied commands as applied, so they are applied before the node is suspended.
     applier.applyDeferred(nowMs);
     this.save({ divergence: { index, isRebuilt: false } });
     this.announce();

@@ -1,9 +1,9 @@
 /**
  * Keeps the voter that an operator has made the leader, and passes it on in the calls between nodes.
  *
- * When an operator transfers the leadership to a certain voter, `LeaderPlacement` moves it back there after each later
- * failover. So every node has to know the choice. Each stores it as the text `term/number/id`, and sends that in a
- * header of its calls to peers.
+ * When an operator transfers the leadership to a certain voter, `LeaderPlacement` moves it back there after a later
+ * failover, once that voter is healthy. So every node has to know the choice. Each stores it as the text
+ * `term/number/id`, and sends that in a header of its calls to peers.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

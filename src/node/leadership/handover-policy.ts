@@ -6,7 +6,8 @@
  * leadership must not circle. This module has the thresholds for that.
  *
  * In a survey, a follower probes the leader and the other voters, to find out whether only the leader is degraded. If
- * so, it makes a claim: it asks the leader for a transfer to itself.
+ * so, it makes a claim: it asks the leader for a transfer to itself. A caller hears a node if it gets prompt responses
+ * from it.
  */
 
 /** For so long a hand-over counts as recent. */

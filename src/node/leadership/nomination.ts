@@ -2,12 +2,14 @@
  * Keeps what callers know and peers can't: whether they lose calls to this leader, and whether they reach its
  * successor.
  *
- * The leader's peers may reach a voter that the Workers in some region can't. So before the leader hands over, it
- * nominates that voter in a header of its responses, and the callers probe it. A caller endorses the nominee if all
- * probes were answered in time. It tolerates the nominee if that is at least no harder to reach than the leader.
+ * The leader's peers may reach a voter that the Workers in some region can't. So before the leader hands over for a
+ * better placement or because of lost calls, it nominates that voter in a header of its responses, and the callers
+ * probe it. A caller endorses the nominee if all probes were answered in time. It tolerates the nominee if that is at
+ * least no harder to reach than the leader.
  *
  * Callers also mark a call if their previous one to this node has failed. The leader samples these marks, and is lossy
- * if a third of its samples have one. `LeaderPlacement` feeds this class, and `Handover` asks it before a transfer.
+ * if 8 of its last 24 samples have one. `LeaderPlacement` feeds this class, and `Handover` asks it before such a
+ * transfer.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -100,8 +102,9 @@ export class Nomination {
   }
 
   /**
-   * Whether one region has endorsed this voter, and all that were asked lately tolerate it. A leader that loses calls needs only the
-   * first. Callers that can't be asked, such as those with a WebSocket, must not prevent a move.
+   * Whether the leadership may move to this voter. One region must have endorsed it, and each region that was asked
+   * lately must tolerate it. If this leader is lossy, the endorsement and `minLaterLosses` are enough. If no region was
+   * asked, the move is allowed: callers that can't be asked, such as those with a WebSocket, must not prevent it.
    */
   allows(voter: NodeId, nowMs: number): boolean {
     if (this.successorAt(nowMs) === voter) return true;

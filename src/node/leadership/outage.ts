@@ -31,7 +31,7 @@ interface Outage {
 
 export class OutageReports {
   private readonly host: OutageHost;
-  /** The leader that a caller has missed since the last response to it. */
+  /** At a follower: the leader that a caller could not reach, until this node has passed that report on. */
   private missedLeader: NodeId | null = null;
   private outage: Outage | null = null;
   /**

@@ -2,9 +2,10 @@
  * Lets a follower probe a leader that callers doubt, and start a pre-vote without waiting for its election timeout.
  *
  * An election timeout takes seconds, and a Worker notices a failed leader much sooner. It then doubts that leader, and
- * says so in a call to the followers. Its word alone is no evidence, so each follower sends the leader an empty frame,
- * the probe. If that fails or takes too long, the follower starts a pre-vote, which succeeds only if a majority has
- * found the same.
+ * says so in a call to the followers. The Worker's own connection may be at fault, so a follower sends the leader a
+ * probe, which is a call without messages. If that fails or takes too long, the follower starts a pre-vote, which
+ * succeeds only if a majority has found the same. A quiescent group is an idle one, without heartbeats or election
+ * timers.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -71,21 +72,25 @@ export class LeaderProbe {
     this.after(campaign, Math.max(minPatienceMs, driver.raft.timing.heartbeatMs));
   }
 
-  /** Called before a read that needs the leader. No node has watched the leader of a quiescent group. */
+  /**
+   * Called before a read that needs the leader. In a quiescent group the leader may have failed unnoticed, so it is
+   * probed.
+   */
   checkAfterRest(): void {
     const { quiescent, leader } = this.host.driver.raft;
     if (quiescent && leader !== null) void this.check(leader, false);
   }
 
   /**
-   * Called for a peer that has called with an unknown storage. A leader that has lost its storage still responds to callers, so
-   * they do not report it. But it calls all its peers when it starts. A quiescent group elects when a request needs that.
+   * Called for a peer whose call has named another storage than the known one. That peer may be the leader, and have
+   * lost its storage. It then still responds to callers, so they do not report it, but it calls all its peers when it
+   * starts. A quiescent group needs no probe, because it elects a leader when a request needs one.
    */
   checkStranger(peer: NodeId): void {
     if (!this.host.driver.raft.quiescent) void this.check(peer);
   }
 
-  /** The caller's word is no evidence, because its own connection may be at fault. */
+  /** Probes a leader that may have failed, and starts a pre-vote if it does not respond. */
   async check(suspect: NodeId, isDoubted = true): Promise<void> {
     const { driver } = this.host;
     const { id, role, leader, isVoter, quiescent, lastContactMs, term, configuration } = driver.raft;

@@ -36,8 +36,8 @@ const probesPerRound = 2;
  */
 const maxMembersWithSpareCall = 6;
 /**
- * The others are probed again and again while a slow probe of the leader is open, up to this many times. If they get
- * that far, a random stall is only half as likely to be the cause, so a bad probe of the leader counts twice.
+ * While a slow probe of the leader is open, the other voters are probed again and again, up to this many times. If they
+ * get that far, a random stall is only half as likely to be the cause, so a bad probe of the leader counts twice.
  */
 const maxPasses = 3;
 /**
@@ -112,7 +112,9 @@ export class LeaderSurvey {
     else asked.nextMs = host.nowMs();
   }
 
-  /** Called when a caller doubts a leader. That one notices nothing if only the calls to it are slow or lost. */
+  /**
+   * Called when a caller doubts a leader. The leader itself notices nothing if only the calls to it are slow or lost.
+   */
   doubted(leader: NodeId): void {
     const { raft } = this.host.driver;
     if (raft.leader !== leader) return;

@@ -67,7 +67,9 @@ export class GroupMembership {
   private readonly founding: Founding | null;
   /** The founders to which an invitation is on its way. */
   private readonly invited = new Set<NodeId>();
-  /** The storages that peers were first seen with. */
+  /**
+   * For each peer, the storage id in its first frame. It counts for members whose id the configuration does not have.
+   */
   private readonly seen: Map<NodeId, string>;
   private readonly joined: boolean;
   private admitted: boolean;
@@ -129,7 +131,8 @@ export class GroupMembership {
 
   /** Called when another configuration is in force. Returns whether this node may start elections in it. */
   configured(configuration: Configuration): boolean {
-    // The first call comes before the host has a view, and repeats the stored configuration.
+    // The first call repeats the stored configuration. It comes while the node starts, when `host.view` can't be called
+    // yet.
     const isNew = configuration !== this.configuration;
     this.configuration = configuration;
     this.settings = settingsOf(configuration);
@@ -207,8 +210,9 @@ export class GroupMembership {
   }
 
   /**
-   * Called when a peer's object has only heard of the groups before this one. A member with a known storage has taken part
-   * before. It has lost that storage, and must not begin again.
+   * Creates a founder that has missed the beginning of this group: its object knows only the deleted groups of the same
+   * name. A peer whose storage id is known is not invited. It has taken part before and has lost that storage, so it
+   * must not begin again.
    */
   async invite(peer: NodeId): Promise<void> {
     if (this.founding === null || this.invited.has(peer) || !this.peersWithUnknownStorage.includes(peer)) return;
@@ -332,11 +336,13 @@ export class FrameValidator {
   }
 
   /**
-   * Refuses requests of a removed node, so that it learns of its removal. A node that missed its removal keeps asking
-   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. A leader can tell, unless the sender
-   * has an entry of a later term. For a follower, an unknown sender may be a newly added member, unless it has committed less
-   * than the follower has applied: a new voter has committed its own addition. A new member may also be the leader by now,
-   * so only requests are refused.
+   * Refuses the requests of a removed node, so that it learns of its removal. A node that has missed its removal keeps
+   * asking for votes, or as a learner for reads. A quiescent one sends an empty frame to find out.
+   *
+   * A leader knows that an unlisted sender was removed, unless the sender has an entry of a later term. For a follower,
+   * the sender may also be a newly added member. But a new voter has committed its own addition, so the follower
+   * refuses a sender that has committed less than the follower has applied. A new member may also be the leader by now,
+   * so only requests for votes and reads are refused.
    */
   private checkAsker({ from, messages }: Frame): void {
     const { leads, leader, appliedIndex, term } = this.host.view();

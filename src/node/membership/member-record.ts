@@ -2,14 +2,14 @@
  * Records the nodes that may have a group's log, outside of the nodes' own storages.
  *
  * Suppose that a group began on `n1` alone, and has since moved to other nodes. If `n1` loses its storage, its next
- * call would create an empty group of the same name. So each group has one more object, the record, which lists every
- * node that has ever joined. A founder (a node of the first configuration) without a log asks the recorded nodes before
- * it begins. A voter without a leader asks them too, because all its peers may have been replaced.
+ * call would create an empty group of the same name. So each group has one more object, the record, which lists the
+ * nodes that have joined it at any time. A founder (a node of the first configuration) without a log asks the recorded
+ * nodes before it begins. A voter without a leader asks them too, because all its peers may have been replaced.
  *
- * Any call may create an object, and callers take its location hint from wrangler.toml or from an id such as `r1-weur`.
- * So any other id is recorded only after its object has responded to a call with its hint. The record can be
- * unreachable, so a node that joins with a hint also records itself in a second record in its own region. The epoch
- * tells a group from deleted ones of the same name.
+ * The first call to an object creates it in the region of that call's location hint. Readers of the record know the
+ * hint only for a node of wrangler.toml, or for an id such as `r1-weur`. So any other node is recorded only after its
+ * object has responded to a call with its hint. The record can be unreachable, so a node that joins with a hint also
+ * records itself in a second record in its own region. The epoch tells a group from deleted ones of the same name.
  */
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
@@ -24,12 +24,12 @@ import { callObject } from "../transport/peer-calls.ts";
 import { firstConfiguration } from "../storage/identity.ts";
 
 /**
- * A group that began with one voter can't do without this record. If that voter loses its storage, it is the majority of
- * an apparently new group. The record is an object of its own. Founders without a log read it, and add themselves. The leader writes it before
- * a node joins, and the members repeat that until it is confirmed (`MemberRecorder`).
+ * The tables of the record, in an object of its own. A founder without a log reads them, and adds itself. The leader
+ * adds a node before that node joins, and the members repeat the call until it is confirmed (`MemberRecorder`).
  *
- * For any group, it names the former members that a deletion has to reach, and the nodes where a recovery and a search for the leader
- * go on.
+ * A group that began with one voter depends on the record: if that voter loses its storage, it is the majority of an
+ * apparently new group. For any group, the record names the former members that a deletion has to reach. A recovery and
+ * a search for the leader also continue at the recorded nodes.
  */
 export class MemberRecord {
   private readonly sql: Sql;
@@ -49,9 +49,9 @@ export class MemberRecord {
   }
 
   /**
-   * Adds nodes of a group, and returns those that were recorded before. A founder that adds itself must learn whether
-   * it has existed before with another storage. So the result leaves it out if this is its first storage in this epoch.
-   * It then also leaves out the other founders of the same group.
+   * Adds nodes of a group, and returns the nodes that were recorded before. A founder that adds itself must learn
+   * whether it has existed before with another storage. So if this is the founder's first storage in this epoch, the
+   * result leaves out the founder, and also the other founders of the same group.
    *
    * @param storageId only from such a founder: the id of its storage, a blank, and the id of its group
    */
@@ -158,11 +158,12 @@ export interface VisitOptions {
 }
 
 /**
- * Visits each recorded member that has a log, as soon as it responds. After a move no listed node may be left to refuse a founder
- * that returns without its storage. Rejects if a recorded node does not respond. A new group has to begin without a silent
- * record, so `likelyFounders` then takes its place.
+ * Adds this node to the record, and calls `visit` for each recorded member that has a log, as soon as that member
+ * responds. The group may have moved away from all nodes of `RAFT_MEMBERS`, and then only recorded nodes can refuse a
+ * founder that returns without its storage.
  *
- * The same call records this node.
+ * Rejects if a recorded node does not respond. If the record itself does not respond, a new group still has to begin,
+ * so a node without a log asks the `likelyFounders` instead.
  */
 export async function visitRecorded(
   env: Env,

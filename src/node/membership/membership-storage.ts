@@ -3,7 +3,7 @@
  *
  * These are the facts about a node's place in its group that the replicated log does not contain. They say whether the
  * node has left for good, by which random storage id it knows each peer, and which nodes it still has to notify after a
- * forced recovery. `GroupMembership`, `MemberRecorder` and `RecoveryNotices` read and write them.
+ * forced recovery. Their main users are `GroupMembership`, `MemberRecorder` and `RecoveryNotices`.
  */
 
 import type { MemberSpecification, MemberStatus } from "../../protocol/calls.ts";
@@ -54,9 +54,12 @@ export interface StoredRecovery {
   readonly returning?: readonly MemberSpecification[] | undefined;
 }
 
-/** What a node still has to add to the record of members. */
+/**
+ * What a node still has to add to the `MemberRecord`, a separate object that lists the nodes which have joined the
+ * group.
+ */
 export interface StoredRecording {
-  /** The members that are no founders, as of the last one that was added. */
+  /** The members that are not in the first configuration, as of the last time that a member was added. */
   readonly joined: readonly NodeId[];
   /** The nodes that the record has not confirmed, also former members. */
   readonly unrecorded: readonly NodeId[];

@@ -7,11 +7,13 @@ import type { Driver } from "../turn/driver.ts";
 import { attributesOf } from "../storage/attributes.ts";
 
 /**
- * Deletes the first entry of the log, so that a new member gets a snapshot, if the log may lead to another state than this node's:
+ * Deletes the first entry of the log, so that a new member gets a snapshot instead of replaying the log. That is needed
+ * in two cases, in which a replay may lead to another state than this node's:
  *
- * - By the rules of releases up to 0.2.0 an outcome depends on the node's past. New members could agree on other outcomes than the
- *   acknowledged ones, and replace the nodes that have those.
- * - In a dispute the operator has chosen the leader's state.
+ * - The log began under a release up to 0.2.0, where the outcome of a command depends on the node's past. New members
+ *   could agree on other outcomes than the acknowledged ones, and replace the nodes that have those.
+ * - The states of the nodes differ, and none has a majority (a dispute). By adding a node, the operator then chooses
+ *   the leader's state.
  *
  * Each node does this, because the leader may change before the new member has its state.
  */

@@ -74,12 +74,13 @@ export class PeerProbes {
   }
 
   /**
-   * Postpones the elections and first votes of a node without a log until every other member has answered or failed. Several nodes may
-   * have lost their storage, and together they would form an empty group. A member that has the log refuses a node that
-   * it knows by another storage, and that node stops participating. In a new group the answers arrive before the first
-   * election.
+   * Postpones the elections and first votes of a node without a log, until every other member has answered or failed.
+   * Several nodes may have lost their storage, and together they would form an empty group. A member that has the log
+   * refuses a node that it knows by another storage, and that node stops participating. In a new group the answers
+   * arrive before the first election.
    *
-   * A recorded node shows that the group has begun before. So a founder waits for each of these without a limit.
+   * If the `MemberRecord` lists other nodes, the group has begun before. So the node waits for their answers without a
+   * time limit.
    */
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;

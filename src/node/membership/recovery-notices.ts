@@ -6,8 +6,8 @@
  * members, which stop as soon as they see its id.
  *
  * An idle group sends these notices too, for 30 days, because the former majority may have removed the survivor and
- * kept all clients. `NodeLifecycle` sends them when the node starts and from its alarm, and each client's call does
- * too.
+ * kept all clients. They are sent when the node starts, from its alarm, and while clients call it, at most once a
+ * second.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

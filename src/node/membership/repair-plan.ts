@@ -63,7 +63,10 @@ export type RepairStep =
     }
   /** The new node has to be created. The next step depends on the outcome. */
   | { readonly kind: "join"; readonly replacement: Replacement }
-  /** The record of members has to be read, to find the seats of stand-ins that a leader of 0.3.0 has added. */
+  /**
+   * A leader of 0.3.0 has added stand-ins without storing their seats. To find those, the `MemberRecord` has to be
+   * read, which lists the former members too.
+   */
   | { readonly kind: "trace" }
   /** A replaced node has to delete its data. */
   | { readonly kind: "empty"; readonly id: NodeId }

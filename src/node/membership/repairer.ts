@@ -254,8 +254,10 @@ export class Repairer {
   }
 
   /**
-   * Returns whether the object is left without data of this group. The call names a storage that existed before an entry at which the
-   * node is not a member. So neither a deposed leader nor a late call empties a node that has joined again.
+   * Asks a replaced node to delete its data, and returns whether its object is left without data of this group. The
+   * node may join again meanwhile. So this leader first reads the id of the node's storage, and then commits an entry
+   * at which the node is not a member. The call names both, so neither a deposed leader nor a late call empties a node
+   * that has joined again.
    */
   private async askToEmpty(id: NodeId, replan: Replan): Promise<boolean> {
     const { driver, membership } = this.host;

@@ -31,7 +31,10 @@ export interface SeatView {
 
 type Seating = Pick<RepairState, "standIns" | "replaced" | "traced">;
 
-/** Returns the state without what has become void, also by an operator's changes or a recovery. */
+/**
+ * Returns the state without the seats and chores that no longer apply, for example after an operator has changed the
+ * members, or after a recovery.
+ */
 export function currentState(view: SeatView): RepairState {
   const { configuration, state } = view;
   const { voters } = configuration;

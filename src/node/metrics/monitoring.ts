@@ -49,8 +49,8 @@ const pauseShare = 1 / 8;
 const saveEveryMs = 300_000;
 
 /**
- * The record is saved with the row that says whether the node is quiescent, and by alarms. So no request writes a row
- * for it.
+ * `StoredMonitoring` is saved together with the row that says whether the node is idle (quiescent), and by alarms. So a
+ * client's request writes no further row for it.
  */
 export class NodeMonitoring {
   private readonly meter: UsageMeter;

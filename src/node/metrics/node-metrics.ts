@@ -4,7 +4,7 @@
  *
  * `NodeMetrics` has the counters and histograms, in memory only, and writes the text for the call `metrics`. The three
  * tables below give each metric its name and help text. `NodeEvents` is the observer that the driver and the other
- * parts of a node call. It turns each event into a count and, if an operator should see it, into a log line.
+ * parts of a node call. It turns an event into a count, a log line, or both.
  */
 
 import type { Configuration } from "../../raft/configuration.ts";

@@ -49,7 +49,8 @@ export class UsageMeter {
     this.incarnation = incarnation;
     this.count = count;
     this.awakeSinceMs = isAwake ? nowMs : null;
-    // An instance that has saved nothing but its start had a request and a row. An idle node stores its start when it wakes.
+    // Instances that have ended without saving their usage are estimated: each has had one request, and has written one
+    // row for its start. An idle node writes that row only when it wakes.
     const starts = incarnation - last;
     const counted = count();
     this.counted = { ...counted, rows: counted.rows - starts + (isAwake ? 0 : 1) };

@@ -78,7 +78,7 @@ export class DefinedSnapshots implements SnapshotStore {
         WITHOUT ROWID`,
     );
     for (const row of this.definitionRows(tables)) sql.exec(`INSERT INTO ${definitionsTable} VALUES (?, ?, ?)`, ...row);
-    // The triggers of the cut read it.
+    // The triggers of the cut read the table that this statement creates.
     sql.exec(creatingNotes);
     this.rows.openCut(id, peer, snapshot, [definitionsTable, ...tables]);
   }

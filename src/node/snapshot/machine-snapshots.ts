@@ -36,7 +36,10 @@ const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
  * a function, and the statement of that name has `into`.
  */
 const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
-/** The errors that the triggers of a cut can't cause, and after which they leave the same rows. */
+/**
+ * The errors that every node gets alike: the triggers of a cut can't cause them, and do not change which rows remain
+ * after them.
+ */
 const commonError = /constraint failed|syntax error|no such |already exists/;
 
 /**
@@ -87,8 +90,9 @@ export class MachineSnapshots extends DefinedSnapshots {
   }
 
   /**
-   * A table that `createStateMachine` leaves unlisted may be meant to stay on its node. One that a command creates has state, and is
-   * only missing because the list was made before. So this returns a reason for it, instead of letting an export lack its rows.
+   * Returns why no export can be made, or null. A table that `createStateMachine` creates and does not list may be
+   * meant to stay on its node. But a table that a command creates has state, and is missing from `tables` only because
+   * that list was made earlier. The export would silently lack its rows, so it is refused.
    */
   exportRefusal(): string | null {
     const known = [...this.firstTables, ...this.machine.tables].map(folded);

@@ -97,8 +97,8 @@ export class SnapshotSender {
   /** The page that is being sent. */
   private underWay: SnapshotPage | null = null;
   /**
-   * The part of the isolate's memory for that page, or the next page's queue position. Each page gets a new share, so
-   * the transfers of several groups alternate.
+   * The share of the isolate's memory budget for that page. While memory is short, it is the next page's position in
+   * the queue for memory. Each page gets a new share, so the transfers of several groups alternate.
    */
   private share: Share | undefined;
   /** When the receiver was last sent a page or a reminder. */

@@ -299,8 +299,10 @@ export class Snapshots {
   }
 
   /**
-   * A leader that needs this peer for a majority commits nothing, so no deletion can free space for a cut. But then its state
-   * does not change either, and needs no preserving. In a group that commits, each entry would end such a transfer.
+   * Whether this leader may send a snapshot without preserving its state (a bare cut), because it has no space for
+   * that. If it needs the peer for a majority, it commits nothing, so no deletion can free the space. But then its
+   * state does not change either, and needs no preserving. In a group that commits, each entry would end such a
+   * transfer.
    */
   private get maySendBare(): boolean {
     const { index, isLong } = this.idle;
@@ -312,8 +314,9 @@ export class Snapshots {
   }
 
   /**
-   * The last entry of a snapshot is committed. If this log lacks it, a majority without this node has stored it, and with it
-   * all that this state includes. So no acknowledged write depends on this state.
+   * Deletes this node's state to free space for a snapshot, if that is safe and helps. The last entry of a snapshot is
+   * committed. If this log does not have that entry, a majority without this node has stored it, and with it everything
+   * that this state includes. So no acknowledged write depends on this state.
    */
   private giveUpState({ from, snapshot }: InstallSnapshot, nowMs: number): boolean {
     const { raft, host, state } = this;

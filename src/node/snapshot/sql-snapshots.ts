@@ -52,7 +52,10 @@ interface PageEnd {
 export class SqlSnapshots implements SnapshotStore {
   private readonly sql: Sql;
   private readonly stagings: TableStaging;
-  /** The tables of the open cut. To read their shapes takes longer than to read their rows. */
+  /**
+   * The tables of the open cut. They are cached, because reading their columns and keys takes longer than reading their
+   * rows.
+   */
   private readonly cuts = new Map<string, TableCut>();
   private readEnd: PageEnd | null = null;
   /** The open cut, whose row may lag behind by `unsavedPages`. Undefined: look it up. */

@@ -1,7 +1,7 @@
 /**
  * Reads and writes what a configuration says about its members and its group.
  *
- * A Raft configuration has one text for each member, and one for the group as a whole, which the core replicates
+ * A Raft configuration can have a text for each member, and one for the group as a whole, which the core replicates
  * without reading them. This module defines them as JSON. A member's attributes are the id of its storage and its
  * region. The group's are its settings, the values that the Worker has recorded for it (marks), and the state of its
  * repair.

@@ -15,11 +15,14 @@ import {
 
 // Kinds never change: they are stored in logs.
 const kinds: readonly EntryKind[] = ["noop", "command", "configuration"];
-/** Added to the kind of an entry whose rules follow in a byte. Releases without rules refuse such entries. */
+/**
+ * An entry's rules are the version of the state machine's behaviour by which it is applied. If an entry names them,
+ * they follow its kind in a byte, and this number is added to the kind. Releases without rules refuse such entries.
+ */
 const hasRules = 16;
 /**
- * Added instead from `firstGuardedRules` on. Releases up to 0.2.0 do not check whether they know the rules of an entry, and
- * this code makes them refuse it.
+ * Added instead of `hasRules` if the rules are `firstGuardedRules` or later. Releases up to 0.2.0 would apply an entry
+ * without checking whether they know its rules. They do not know this number, so they refuse the entry.
  */
 const hasGuardedRules = 32;
 const minEntryBytes = 20;

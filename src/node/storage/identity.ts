@@ -6,7 +6,7 @@
  * form `hash.generation.epoch`. A recovery raises the generation, and a creation after a deletion raises the epoch too.
  * The first group of a name has only the hash.
  *
- * Every call between nodes carries these ids, and `supersedes` decides which of two groups continues. A founding
+ * Raft's messages travel together with these ids, and `supersedes` decides which of two groups continues. A founding
  * describes how a group begins in place of a deleted one.
  */
 

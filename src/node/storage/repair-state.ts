@@ -123,8 +123,9 @@ export function isWhole({ missing, replacement }: RepairState): boolean {
 }
 
 /**
- * How long a group may stay quiescent before its repair needs a leader. It looks three times
- * during the wait for a missing node. If the repair is overdue, the pauses double, so a group that can't be repaired costs little.
+ * Returns how long a group may stay idle (quiescent) before its repair needs an active leader. While a missing node's
+ * time runs, the group wakes three times to look for that node. If the repair is overdue, the pauses double, so a group
+ * that can't be repaired costs little.
  *
  * @param choreMs see `nextChoreMs`
  */

@@ -2,9 +2,9 @@
  * Stores a node in SQLite: one row for its state, and rows of the log with batches of entries.
  *
  * This is the `NodeStorage` that the driver uses in a Durable Object. Its layout follows the price of the platform,
- * which bills each written row. So `raft_log` stores a whole batch of entries in one row. And `raft_state` has the
- * term, the vote, the applied index and all smaller records of the node in a single row, so that they can be saved
- * together. The incarnation in that row counts the starts of the node.
+ * which bills each written row. So `raft_log` stores a whole batch of entries in one row, up to a megabyte. And
+ * `raft_state` has the term, the vote, the applied index and several small records of the node in a single row, so that
+ * they can be saved together. The incarnation in that row counts the starts of the node.
  */
 
 import { laterFormat } from "../../bytes/later-format.ts";
@@ -65,8 +65,8 @@ const nextIncarnation = "incarnation = incarnation + 1";
 
 const noTerms: { readonly first: number; readonly terms: readonly number[] } = { first: 0, terms: [] };
 
-/** Cloudflare bills rows written. So a batch of entries is one row, and this class counts the rows. */
 export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoiceStorage {
+  /** How many rows this instance has written, which Cloudflare bills. */
   rowsWritten = 0;
   replica = firstRecord;
   leaderChoice: string | null = null;
@@ -75,7 +75,10 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   private isStartCounted = true;
   /** The record of `NodeMonitoring` as it was last stored. */
   monitoring: string | null = null;
-  /** Returns the present record, or null to store none. */
+  /**
+   * Set by `NodeMonitoring`, and called before the node's row is saved. Returns the text for the column `monitoring`,
+   * such as the node's billed usage, or null to leave that column as it is.
+   */
   recordMonitoring: ((isAwake: boolean) => string | null) | null = null;
   private savedReplica = firstRecord;
   /** The columns of `raft_state`. */
@@ -171,7 +174,10 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     };
   }
 
-  /** Stores the number of this incarnation. Until then the next one can get the same number, so it must not reach a peer. */
+  /**
+   * Stores the number of this incarnation. Until it is stored, the next instance can get the same number, so the number
+   * must not reach a peer before this call.
+   */
   countStart(): void {
     if (this.isStartCounted) return;
     this.sql.exec(`UPDATE raft_state SET ${nextIncarnation}`);

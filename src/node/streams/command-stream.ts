@@ -51,7 +51,7 @@ type End = Omit<StreamEnd, "answered">;
 
 /** A client may have this much unread data, the same as a watch (`watch-limits.ts`). Further answers then wait. */
 const maxUnreadBytes = 1024 * 1024;
-/** How long such a client may keep a large answer waiting, if other answers need that memory. */
+/** How long a client with more unread data may keep a large answer waiting, if other answers need that memory. */
 const maxBlockingMs = 2000;
 /** An open message is in memory as text, parsed, and as commands. */
 const messageCopies = 3;
@@ -62,7 +62,10 @@ const messageBytes = 2 * 1024;
  * messages can't crowd out a client with a few commands.
  */
 const fewBytes = 4 * smallBytes;
-/** A stream whose open commands have more `builtBytes` takes no further message, even if it has the memory to itself. */
+/**
+ * Parsed commands can take more memory than their text (`StreamedCommands.builtBytes`). If the open ones take more than
+ * this, the stream accepts no further message, even if no other stream needs the memory.
+ */
 const maxBuiltBytes = 16 * 1024 * 1024;
 /**
  * This much of each result is taken to be covered by the memory of its command. Only the rest is counted in addition.
@@ -95,7 +98,7 @@ const moved: End = { code: "moved", ambiguous: false };
  * neither skips nor repeats any.
  */
 export class CommandStream implements StreamNode {
-  /** As the stream was opened with it. */
+  /** The name with which the stream was opened. */
   private readonly opening: string;
   private readonly host: CommandStreamHost;
   private term: number;

@@ -97,9 +97,11 @@ const encoder = new TextEncoder();
  * answer to the previous one. So a ping proves the arrival of everything that was sent before the previous ping. All
  * later bytes count as pending, except for the credit of a client that has never sent a ping.
  *
- * The node looks only while it has something to send, so all pings of a pause appear as one. Waiting for a second one would
- * take as long as the client's idle interval. So a ping long after the last write counts for everything. If that is wrong,
- * the client has one more window of unread data, and no further one before it reads: its next `pong` is behind the first.
+ * The node reads the time of the last ping only while it has something to send. So after a pause it sees a single new
+ * ping, however many the client has sent. To wait for a second one would take as long as the client's interval between
+ * idle pings. So a ping that came long after the last write counts as proof for everything. If that is wrong, the
+ * client gets one more window of data that it does not read. It gets no further one, because the answer to its ping is
+ * queued behind the unread data.
  */
 export class SocketConnection implements Connection {
   readonly pacer: Pacer;

@@ -47,7 +47,7 @@ export class StreamConnection implements Connection {
   private waiting: Uint8Array[] = [];
   private isWriting = false;
   private isEnding = false;
-  /** When `checkReader` first saw the chunk, or the end, that the reader has yet to take. */
+  /** Since when `checkReader` has found that the reader has not taken the last chunk, or the end of the stream. */
   private untakenSinceMs: number | null = null;
   private proceed: (() => void) | null = null;
   private silentSinceMs: number;

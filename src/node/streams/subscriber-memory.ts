@@ -41,7 +41,7 @@ export class SubscriberMemory {
     this.addBytes(requestCopies * requestBytes);
   }
 
-  /** A stream of commands can close after `clear`. */
+  /** The sum stays at 0 or above, because a stream of commands can close, and subtract its bytes, after `clear`. */
   addBytes(bytes: number): void {
     this.share.hold(Math.max(0, this.share.bytes + bytes), leaseMs);
   }

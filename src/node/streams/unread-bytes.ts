@@ -14,7 +14,10 @@ import { isolate, type MemoryBudget, type Share, smallBytes } from "../../suppor
 /** What a connection reports as pending while the isolate has no memory for its messages: more than any sender allows. */
 export const congestedBytes = 2 * 1024 * 1024;
 
-/** A connection that has been behind for this long is closed, and one that has received nothing for this long no longer counts. */
+/**
+ * A connection whose client has had too much unread data for this long is closed. And if an object has sent nothing for
+ * this long, its unread bytes no longer count in the pool.
+ */
 export const maxFullMs = 60_000;
 
 /** How long the unread bytes of a closed connection still count (`abandon`). */
@@ -63,7 +66,10 @@ export class UnreadBytes {
     if (bytes >= smallBytes) this.budget.share("unread").hold(bytes, abandonedMs);
   }
 
-  /** Whether other objects may need what the clients of this one have read meanwhile. */
+  /**
+   * Whether this object should look for its clients' pings, because other objects may need the memory of what those
+   * clients have read meanwhile.
+   */
   get isWatched(): boolean {
     const isCounted = this.share.bytes > 0 && Date.now() - this.addedAtMs < maxFullMs;
     return isCounted && this.budget.load("unread") >= watchedLoad;

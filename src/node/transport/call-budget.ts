@@ -62,26 +62,31 @@ export interface BudgetedCall {
 
 interface Progress {
   readonly startedMs: number;
-  /** Whether its end says nothing about the callee, because a later call was answered or has taken its slot. */
+  /**
+   * Whether a timeout of this call does not show that the callee is silent, because a later call was answered or has
+   * taken its slot.
+   */
   isSuperseded: boolean;
 }
 
 /**
- * In the platform's queue, calls to silent peers would delay all others. So an object uses this queue instead. It keeps one call
- * for each peer that responds, and the rest goes to:
+ * In the platform's queue, calls to silent peers would delay all others. So an object uses this queue instead. It
+ * reserves one slot for each peer that responds. The other slots go to:
  *
- * - effects, and commands of the object itself
+ * - effects, and commands that the object sends to itself
  * - silent peers, in rotation and with one call each: two at a time, or more if most peers are silent
- * - further calls to a peer, which keep a long connection busy; with an overdue one it gets at most half of all
+ * - further calls to a responding peer, which keep a long connection busy. A peer with an overdue call gets at most
+ *   half of all slots.
  *
- * With more than four peers, the first two alternate with the responding peers. Peers that have just stopped responding can
- * then hold all calls. If a responding peer waits for too long, the budget aborts the oldest of these calls.
+ * With more than four peers, too few slots are left, so the first two kinds alternate with the responding peers. Calls
+ * to peers that have just stopped responding can then occupy all slots. If a responding peer waits for too long, the
+ * budget aborts the oldest of these calls.
  *
- * A lost call looks like a call to a peer that has just begun to hang. If no further call is left for such a peer, its next
- * messages take the place of the overdue call.
+ * A lost call looks like a call to a peer that has just begun to hang. If no further slot is left for such a peer, its
+ * next messages take the slot of the overdue call.
  *
- * A search for the leader of any group asks more nodes than it has calls. So those that may hang come last, and a late inquiry
- * gives way to the next call.
+ * A search for the leader of a group asks more nodes than there are slots. So the inquiries to nodes that may hang come
+ * last, and a late inquiry gives way to the next call.
  */
 export class CallBudget {
   private peers: readonly string[] = [];
@@ -350,7 +355,10 @@ export class CallBudget {
     return this.isOverdue(call) && (!this.responds(call.callee) || this.running.get(call)?.isSuperseded === true);
   }
 
-  /** Short calls overtake such a call, which does not show that it is lost. */
+  /**
+   * Whether a large call may still be sending its body. Shorter calls overtake it, so their answers do not show that it
+   * is lost.
+   */
   private mayBeSending(call: BudgetedCall): boolean {
     return isLarge(call) && !this.isOverdue(call);
   }

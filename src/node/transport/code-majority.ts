@@ -41,7 +41,7 @@ export class CodeMajority {
     return majorityReached(raft.configuration, (voter) => Number(this.sideOf(this.rulesOf(voter)) === "same")) < 1;
   }
 
-  /** Whether the peer could pass the leadership back. */
+  /** Whether the peer runs an older version. As leader, it could pass the leadership back to this node. */
   isOlderAt(peer: NodeId): boolean {
     const { driver, environment, rules } = this.host;
     const ofPeer = environment.calls.rulesOf(peer) ?? rules;
@@ -57,8 +57,10 @@ export class CodeMajority {
   }
 
   /**
-   * The nearest voter responds first, and two neighbours would pass the leadership back and forth. So it goes to the closest
-   * version on the other side. Step by step, that reaches the one which can run.
+   * Whether to wait for the response of a better successor than one with the `offered` rules. The nearest voter
+   * responds first. If it always got the leadership, two neighbours would pass that back and forth. So the leadership
+   * goes to the voter on the other side whose version is closest to this node's. Step by step, that reaches the version
+   * which can run.
    */
   private awaitsBetterThan(offered: number): boolean {
     const { term, timing } = this.host.driver.raft;

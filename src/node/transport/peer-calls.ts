@@ -112,9 +112,9 @@ export class PeerCalls {
   /**
    * The newest rules that a peer's state machine knows, as its last response said. Null if it has never responded.
    *
-   * After a failed call it is 0, because the peer may have restarted with a release that applies rules which it does
-   * not know. If the peer had reported `firstGuardedRules` or later ones, it is null again instead, so that a new group
-   * does not wait for it.
+   * After a failed call, the peer may have restarted with an early release, which applies entries whose rules it does
+   * not know. So its rules count as 0 until it responds again. But if it had reported `firstGuardedRules` or later
+   * ones, the result is null instead, so that a new group does not wait for that peer.
    */
   rulesOf(peer: NodeId): number | null {
     return this.rules.get(peer) ?? null;
@@ -350,7 +350,8 @@ export async function callObject(
     // A call that has a slot must leave before the write of this turn.
     if (!hasStarted) {
       await slot.promise;
-      // It gets its slot when a call of the same round times out. With only the rest of its time, its peer could never respond.
+      // The call has waited for a slot, often until a call that began with it timed out. With only the rest of its
+      // time, its peer could never respond. So its timeout begins again.
       clearTimeout(timer);
       timer = setTimeout(call.abort, timeoutMs);
     }

@@ -1,9 +1,10 @@
 /**
  * Records how a node's calls to each peer have ended.
  *
- * `Peers` records the outcome and the duration of each call in the peer's `Link`. The detectors in `leadership/` read
- * them: to find a leader whose calls go badly, to choose a successor that responds well, and to order the peers by
- * distance. A period is the 10 s over which `LeaderPlacement` compares the voters.
+ * `Peers` counts the failed calls in the peer's `Link`. At a leader it also records the outcome and the duration of
+ * each call with Raft's messages. The detectors in `leadership/` read them: to find a leader whose calls go badly, to
+ * choose a successor that responds well, and to order the peers by distance. A period is the 10 s over which
+ * `LeaderPlacement` compares the voters.
  */
 
 import type { NodeId } from "../../raft/entry.ts";
@@ -46,8 +47,9 @@ export function isReliable({ calls, bad }: Pick<Link, "calls" | "bad">, neededCa
 }
 
 /**
- * Whether the leader takes a peer for lost. A peer that it has heard gets some seconds, because faults are often brief. One that it has
- * never heard gets a few calls: mostly that is the former leader, whose silence has already caused an election.
+ * Whether the leader considers a peer lost. If the peer has responded in this term, its calls must fail for some
+ * seconds, because faults are often brief. Otherwise a few failed calls are enough: that peer is mostly the former
+ * leader, whose silence has already caused an election.
  */
 export function isLost({ latest, failures, awaitedSinceMs }: Link, wasHeard: boolean, nowMs: number): boolean {
   if (latest.at(-1) !== "failed" || awaitedSinceMs === null) return false;

@@ -162,9 +162,10 @@ export class Peers {
   }
 
   /**
-   * Lets the leader write entries by the newest rules that every member knows. Until it has written one, a member that has
-   * returned to 0.3.0 or earlier takes the permission back. A new group does not wait for a member that does not
-   * respond: if that member lacks the rules, it refuses the entries until it is upgraded.
+   * Lets the leader write entries by the newest rules that every member knows (`Raft.commonRules`). Until the log has
+   * such an entry, that value falls again if a member is rolled back to 0.3.0 or earlier. A new group does not wait for
+   * a member that does not respond. If that member does not know the rules, it refuses the entries until it is
+   * upgraded.
    */
   agreeOnRules(): void {
     const { rules } = this.host;

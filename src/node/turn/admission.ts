@@ -23,9 +23,10 @@ const windowMs = 250;
  * The node answers `rate` requests a second, so a request that finds `rate * maxWaitMs` others waits for `maxWaitMs`
  * (Little's law). That number is the limit.
  *
- * The rate is that of the node only while requests queue up. Otherwise it is that of the clients, and says nothing
- * about what the node could do. Requests queue up if even the fastest one waits for long, in one window after another
- * (CoDel, RFC 8289, section 3). After a burst or a slow request others are fast, and after an outage the next window is.
+ * The measured rate is the node's capacity only while requests queue up. Otherwise it is the rate at which the clients
+ * send, and says nothing about what the node could do. Requests count as queued up if even the fastest one waits for
+ * long, in two windows in a row (CoDel, RFC 8289, section 3). So a burst or a slow request does not lower the limit,
+ * because other requests are fast. Nor does an outage, because the window after it is fast.
  */
 export class Admission {
   /** How many requests were refused, and how many were accepted. */

@@ -1,8 +1,8 @@
 /**
  * Applies committed entries to the state machine, at once or with the next writes, and returns the results to callers.
  *
- * Applying a command changes three pages of the database, and storing it in the log only one. So with few clients a
- * node leaves committed commands unapplied for a moment and applies them together, which halves the billed rows.
+ * Each transaction takes time on the disk, and Cloudflare bills each written row. So with few clients a node leaves
+ * committed commands unapplied for a moment and applies them together, which writes fewer rows.
  *
  * Their callers need not wait for that if the state machine can predict the result (`StateMachine.predictResult`). The
  * leader responds with the prediction, and asserts later that applying gives the same bytes. The driver calls this
@@ -81,8 +81,9 @@ const maxFoundCommands = 16;
 const bytesPerRow = 1024;
 
 /**
- * The members of a state machine that may see a state without the unapplied commands, because they give it to no
- * caller.
+ * A state machine without the methods that read or change its state on behalf of a caller. The omitted methods must see
+ * all committed commands, so they are reached through `Applier.current`. The remaining ones give the state to no
+ * caller, and may run while commands are unapplied.
  */
 export type MachineHints = Omit<
   StateMachine,
@@ -164,8 +165,8 @@ export class Applier {
   }
 
   /**
-   * The only way to read the state. Unapplied commands may have been acknowledged, and the core counts them as applied,
-   * so they are applied first.
+   * Returns the state machine for a read of the state. Unapplied commands may have been acknowledged, and the core
+   * counts them as applied, so they are applied first.
    */
   current(nowMs: number): StateMachine {
     this.applyDeferred(nowMs);
@@ -205,7 +206,8 @@ export class Applier {
   readonly countOf = (entries: readonly Entry[]): number => {
     const { role, options, log } = this.driver.raft;
     const { maxApplyWork } = options;
-    // A follower that catches up stores and applies entries in one turn. If that turn has ended it, it finds none of them.
+    // A follower that catches up stores and applies entries in one turn. If the platform ended the last instance in
+    // such a turn, those entries were not stored, and arrive again now. So `maxFoundCommands` applies to them too.
     if (this.isFresh && role !== "leader" && this.foundIndex > 0) this.foundIndex = log.lastIndex;
     this.isFresh &&= !entries.some(({ kind }) => kind === "command");
     let count = 0;

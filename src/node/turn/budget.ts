@@ -19,8 +19,8 @@ import type { Scheduler } from "./scheduler.ts";
  */
 const first = 8;
 /**
- * A count that has grown with cheap steps may be too high for a later burst of expensive ones. So it returns to this
- * one if no slice has needed more for a while.
+ * A count that has grown with cheap steps may be too high for a later burst of expensive ones. So it returns to `count`
+ * if no slice has needed that many steps for `afterMs`.
  */
 const usual = { count: 32, afterMs: 5000 };
 const highest = 1024;
@@ -51,7 +51,10 @@ interface Slice {
 }
 
 export class Budget {
-  /** A call can be cheap until its wait, and expensive after it. So each kind of step earns its own count. */
+  /**
+   * The steps that a slice may take, for commands and for continuations. They adapt separately, because a call can be
+   * cheap until its wait and expensive after it.
+   */
   private readonly counts = { commands: { most: first, neededMs: 0 }, continuations: { most: first, neededMs: 0 } };
   /** The highest count. After this node has lost a batch with its leadership, it is half of that batch. */
   private limit = highest;

@@ -2,8 +2,9 @@
  * Ids of commands without an idempotency key, by which a leader recognizes a repetition.
  *
  * If the response to a write is lost, the Worker wants to repeat it, but the write must not take effect twice. So the
- * leader appends 16 bytes to the command, which come from the id of the request and which the state machine ignores.
- * For a repetition, `WriteAttempts` looks for that id among the latest results and then in the log.
+ * leader appends 16 bytes to the command, which come from the id of the request. The state machine must declare that it
+ * ignores them (`StateMachine.idRules`). For a repetition, `WriteAttempts` looks for that id among the latest results
+ * and then in the log.
  */
 
 import { encodeBase64 } from "../../bytes/base64.ts";

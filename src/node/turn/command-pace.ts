@@ -29,12 +29,12 @@ export class CommandPace {
   private term = 0;
   /** The work of the open commands, and of those that were taken since `begin`. */
   private work = 0;
-  /** Whether a command has to wait until others are applied, and so all later ones with work. */
+  /** Whether a command with work has had to wait since `begin`. All later commands with work then wait too. */
   private isFull = false;
   private isBlocked = false;
   /** The bytes of the long commands that were taken since `begin`. */
   private bytes = 0;
-  /** Whether a long command has to wait, and so all later ones. */
+  /** Whether a long command has had to wait since `begin`. All later long commands then wait too. */
   private isLong = false;
 
   /**

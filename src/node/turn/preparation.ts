@@ -33,8 +33,9 @@ const maxGraceMs = 1000;
 const answers = new WeakMap<object, Uint8Array>();
 
 /**
- * What `prepare` returns for a command that has turned out to be a read, unless an earlier one of its batch has entries. The leader
- * responds with the result once it has proof that it still led (thesis, section 6.4).
+ * A state machine's `prepare` returns this for a command that has turned out to be a read, and so needs no entry. The
+ * leader responds with the result once it has proof that it still led (thesis, section 6.4). It must not be used after
+ * a command of the same batch that has entries, because the read has then seen rows that may never commit.
  */
 export function withoutEntry(result: Uint8Array): readonly Uint8Array[] {
   const entries: Uint8Array[] = [];
@@ -132,7 +133,8 @@ export class Preparation {
     }
     budget.review(term, (index) => log.term(index));
     const most = stage === "begun" ? this.most : (this.most = budget.begin("commands"));
-    // Once the log has guarded rules, releases up to 0.2.0 refuse it. So a member that is away need not be taken for one of them.
+    // `commonRules` is 0 while a member is away, because that member might run a release up to 0.2.0. But those
+    // releases refuse a log with `firstGuardedRules`. So if the log already has these rules, they stay in use.
     const rules = commonRules > 0 ? commonRules : Math.min(leadership?.rules ?? 0, firstGuardedRules);
     const timeMs = raft.clusterTime.read(nowMs);
     const machine = applier.current(nowMs);

@@ -54,8 +54,9 @@ export interface CommandSequence {
 }
 
 /**
- * No command passes an earlier one of its lane. The attempts of a write share one, because they can differ in work and length: if
- * a later attempt were refused first, the earlier one would take effect after that refusal.
+ * Returns the lane of a command. No command passes an earlier one of its lane. The attempts of a write share a lane,
+ * because they can differ in work and length, so that a later attempt could pass an earlier one. If the later attempt
+ * were then refused, the earlier one would take effect after that refusal.
  */
 function laneOf({ sequence }: QueuedProposal): CommandSequence | string {
   return sequence.write ?? sequence;
@@ -97,12 +98,15 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
 }
 
 /**
- * How long single writes wait at most for the commit of the previous batch. Each batch closes the leader's output gate
- * until it is on the disk, which delays the appends and responses of all other batches. So they wait for that commit,
- * and on very long routes this limit ends the wait.
+ * How long single writes wait at most for the commit of the previous batch. While a batch is written to the disk, the
+ * output gate of the leader's object delays all outgoing messages, also the appends and responses of other batches. So
+ * the next batch waits until the previous one is committed. On very long routes this limit ends the wait.
  */
 const maxRoundWaitMs = 100;
-/** How long commands wait behind an uncommitted entry if they do not wait for its commit. Other events are handled meanwhile. */
+/**
+ * How long the other commands, such as those of streams, wait while an entry is uncommitted. Other events are handled
+ * meanwhile.
+ */
 const pauseMs = 5;
 /**
  * How long the next batch waits after commands were answered with predicted results. Those responses take several
@@ -113,7 +117,7 @@ const responsesMs = 1;
 const fullBatch = { commands: 64, bytes: 64 * 1024 } as const;
 /** How long a command waits at most for the state machine to free space, and for no more than half of its time. */
 const maxSpaceWaitMs = 2000;
-/** The same for a long command and a voter that is behind. A slow minority must not make writes fail. */
+/** The same limit for a long command that waits for a voter to catch up. A slow minority must not make writes fail. */
 const maxLagWaitMs = 4000;
 /** The lag of the voters is checked only after this many proposed bytes, because the check reads the storage. */
 const lagCheckBytes = 256 * 1024;

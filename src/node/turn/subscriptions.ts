@@ -1,14 +1,15 @@
 /**
  * The subscribers of a node, which continue when its state machine is replaced.
  *
- * A subscriber is a client with an open stream of messages from the state machine, such as a watch
- * (`StateMachine.subscribe`). After commands were applied, the driver lets the state machine publish the changes to
- * them.
+ * A subscriber is a client that receives messages from the state machine, such as the events of a watch
+ * (`StateMachine.subscribe`). Its connection is either a WebSocket, which survives the node's hibernation, or a
+ * streamed HTTP response, which does not. After commands were applied, the driver lets the state machine publish the
+ * changes to the subscribers.
  *
- * A stream must outlast its state machine, which is replaced when a snapshot is installed or the object has hibernated.
- * So each subscription provides a resumption: a request that continues after its last message. This class keeps those
- * up to date. It also disconnects all subscribers if the node has lost contact with its group, because they could not
- * tell that from a group without changes.
+ * A subscription must outlast its state machine, which is replaced when a snapshot is installed or the object has
+ * hibernated. So each subscription provides a resumption: a request that continues after its last message. This class
+ * keeps those up to date. It also disconnects all subscribers if the node has lost contact with its group, because they
+ * could not tell that from a group without changes.
  */
 
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
@@ -21,11 +22,11 @@ export interface Connection {
   readonly pendingBytes: number;
   /** Sends a message. A failure of the connection is only reported after this has returned. */
   write(message: Uint8Array | string): void;
-  /** Called when the state machine has ended the stream. */
+  /** Called when the state machine has ended the subscription. */
   end(): void;
   /** Called when this node no longer serves the subscriber. Another one may. */
   breakOff(): void;
-  /** Stores how to resume the stream, if the connection survives the node's hibernation. */
+  /** Stores how to resume the subscription, if the connection survives the node's hibernation. */
   keep?(resumption: Uint8Array): void;
   /** Called regularly. */
   tick?(nowMs: number): void;
@@ -54,8 +55,8 @@ const tickMs = 1000;
 export const maxOutOfTouchMs = 10_000;
 
 /**
- * In a quiescent group no leader contacts the node. While it serves streams, it proves at this interval that it is up
- * to date. Streams keep its object in memory anyway.
+ * In an idle (quiescent) group no leader contacts the node. While it serves streamed responses, it proves at this
+ * interval that it is up to date. They keep its object in memory anyway.
  */
 const checkForStreamsMs = 5_000;
 
@@ -68,7 +69,7 @@ const checkForSocketsMs = 60_000;
 export class Subscriptions {
   private machine: StateMachine;
   private readonly all = new Set<Subscriber>();
-  /** Subscribers whose connections do not survive the node's hibernation. */
+  /** The subscribers with a streamed response instead of a WebSocket. */
   private readonly streams = new Set<Subscriber>();
   /** Subscribers with messages since their resumptions were last stored. */
   private readonly unsaved = new Set<Subscriber>();

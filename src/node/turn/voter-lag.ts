@@ -23,9 +23,10 @@ interface Seen {
 }
 
 /**
- * Near voters commit faster than a far one receives. If one of them then fails, nothing commits until the far one has caught up,
- * and under a new leader that can take a snapshot of the whole state. So long writes and replicated calls wait for it, for
- * at most half of their timeout. Bursts, schedules and alarms do not wait, and can still outrun it.
+ * The near voters can commit entries faster than a far voter receives them. If a near voter then fails, nothing commits
+ * until the far one has caught up, and under a new leader that can take a snapshot of the whole state. So while
+ * `isHigh`, `Proposals` delays long writes and the calls of replicated classes, for at most half of their timeout.
+ * Bursts, schedules and alarms are not delayed, and can still outrun the far voter.
  */
 export class VoterLag {
   private readonly seen = new WeakMap<Progress, Seen>();

@@ -2,8 +2,9 @@
  * Records in a group's configuration how far its cluster time is behind the wall clock.
  *
  * Entries are stamped with the cluster time, which stops while the group has no leader. After an outage of an hour it
- * is an hour behind, and so would be every date that a read shows, such as the time of a key's last change. So the
- * leader records each such lag, with the cluster time from which it applies, and `wallTimeMs` adds it for reads.
+ * is an hour behind, and so would be every date that a read shows, such as the time of a key's last change. So when the
+ * lag has changed by more than 20 s, the leader records it with the cluster time from which it applies, and
+ * `wallTimeMs` adds it for reads.
  */
 
 import type { CallOutcome } from "../../protocol/calls.ts";

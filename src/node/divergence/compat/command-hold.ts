@@ -28,7 +28,10 @@ export interface CheckOutcome {
 export class CommandHold {
   private readonly sinceMs: number;
   private hasBlocked = false;
-  /** Whether the last check has lacked a majority because of the code of its nodes. An outage ends by itself. */
+  /**
+   * Whether the last check had no majority because the nodes run different code, or the leader has no digest. A
+   * majority that is missing because of an outage does not count, because an outage ends by itself.
+   */
   private isIncomparable = false;
   /**
    * Whether any report has said that its state may differ, or has had another digest. Null until a peer has taken part
