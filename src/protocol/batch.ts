@@ -15,8 +15,8 @@ export const maxBatchCommands = 1000;
 /** The most bytes of commands in a batch. */
 export const maxBatchBytes = 8 * 1024 * 1024;
 /**
- * The most bytes of keys and values in all results of a batch together. Each command has an equal share. Every node
- * holds all of them in memory at once, and has 128 MB.
+ * The most bytes of keys and values in all results of a batch together. Each command has an equal share. Every node has
+ * all these results in memory at once, and its isolate has only 128 MB.
  */
 export const maxBatchAnswerBytes = 16 * 1024 * 1024;
 

@@ -13,8 +13,9 @@ import type { GroupSettings, MembershipRefusalCode, MembershipStatus } from "./m
 import type { NodeUsage } from "./monitor.ts";
 
 /**
- * All calls are `POST https://node.internal/<path>` on an object stub. The public Worker has none of these paths. The
- * bodies of `propose` and `query` are the bytes of a command or query, and the response is its result.
+ * A call is `POST https://node.internal/<path>` on an object stub, or a GET if it opens a WebSocket or has its body in
+ * a header. The public Worker has none of these paths. The bodies of `propose` and `query` are the bytes of a command
+ * or query, and the response is its result.
  */
 export const internalOrigin = "https://node.internal";
 export const internalPath = {
@@ -48,11 +49,16 @@ export const internalPath = {
   stream: "/stream-commands",
   /** Ends the streams and WebSockets of a client on any node: its `x-raft-caller` as JSON. The response is empty. */
   disconnect: "/disconnect-caller",
-  /** Reads. `x-raft-consistency` says how. Only the leader answers linearizable reads. */
+  /**
+   * Reads. `x-raft-consistency` says how. For a linearizable read, a follower first asks its leader for the read index.
+   */
   query: "/query",
   /** Reads at a voter that has applied its whole log: `VoterAnswer`. Any other node refuses it as `not_leader`. */
   quorumRead: "/quorum-read",
-  /** Confirms with a majority that the node leads, and wakes a quiescent group. The response is empty. Leader only. */
+  /**
+   * Confirms with a majority that the group has a leader, as a linearizable read does, and wakes a quiescent group. The
+   * response is empty.
+   */
   confirm: "/confirm-leadership",
   /** Returns the status of this node as JSON: `NodeStatus`. */
   status: "/status",
@@ -78,7 +84,10 @@ export const internalPath = {
   recover: "/recover-alone",
   /** Lets this node skip an entry at which the state machine throws: `SkipRequest`, `SkipAnswer`. */
   skip: "/skip-entry",
-  /** Deletes the data of this node, because its group is deleted: `EpochRequest`. The response is empty. */
+  /**
+   * Deletes the data of this node, because its group is deleted: `EpochRequest`. Returns the members that the node knew
+   * last, if any.
+   */
   delete: "/delete-group",
   /** Makes this object a founder of a group that replaces a deleted one: `FoundRequest`, `NodeStatus` or null without a node. */
   found: "/found-group",
@@ -108,7 +117,7 @@ export const internalHeader = {
    * other leader starts an election.
    */
   suspect: "x-raft-suspect",
-  /** Request to `status`: a leader that has stopped answering the caller. Its followers check it, unless the group is idle. */
+  /** Request to `status`: a leader that has stopped answering the caller. A follower then probes that leader. */
   doubted: "x-raft-doubted",
   /** Request: the caller has had no prompt response of this node lately. */
   unheard: "x-raft-unheard",
@@ -487,7 +496,10 @@ export interface Attempt {
   readonly willRetry?: boolean;
 }
 
-/** A repeatable attempt leaves time for another one, in case its node hangs. Only a request with twice this time makes one so long. */
+/**
+ * The usual timeout of an attempt that the caller can repeat, so that time is left for another attempt if the node
+ * hangs. An attempt gets all of it only if its request has twice this time.
+ */
 export const maxAttemptMs = 2500;
 
 /** Begins the `Attempt.write` of a command that has no idempotency key, and must take effect at most once. */

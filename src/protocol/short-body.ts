@@ -15,7 +15,10 @@ import { internalHeader } from "./calls.ts";
  * header.
  */
 const maxShortBytes = 2048;
-/** Limits the memory of an isolate that calls many objects. All others get bodies. */
+/**
+ * How many objects `ShortBodyReaders` remembers, which limits its memory. Calls to further objects have ordinary
+ * bodies.
+ */
 const maxReaders = 10_000;
 
 /** Where the body of a response is. */
