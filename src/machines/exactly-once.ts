@@ -28,8 +28,8 @@ const takingCommands: readonly string[] = [
 ] satisfies (keyof StateMachine)[];
 
 /**
- * The hooks that the wrapper hides. They would predict a new result for a repeated command, which has to get its first
- * one.
+ * The hooks that the wrapper hides. They predict results, and would compute a new result for a repeated command instead
+ * of returning the stored one.
  */
 const predicting: readonly string[] = [
   "answered",
@@ -51,8 +51,8 @@ const predicting: readonly string[] = [
  * ```
  */
 export function allTables(sql: Sql): readonly string[] {
-  // The table of results is left out. At the first start `exactlyOnce` creates it after this call, so with it the list
-  // and its digest would change at a restart.
+  // The library's table of results is left out. At the first start, `exactlyOnce` creates that table after this call.
+  // If it were listed, the list and its digest would therefore change at the first restart.
   return machineTables(sql).filter((name) => name !== keptResultsTable);
 }
 

@@ -62,10 +62,10 @@ export interface RaftGroupOptions {
   readonly env?: object;
 }
 
-/** A result outlasts the timeout of its call by this time, because an attempt can arrive late. */
+/** The nodes keep a command's result for this long after the call's timeout, because an attempt can arrive late. */
 const keptLongerMs = 5 * 60_000;
 const keyKeptMs = 24 * 3_600_000;
-/** The rest is for the envelope. */
+/** The most bytes of a user's command. The other 1,000 bytes of an entry are for the envelope with its id. */
 const maxProposedBytes = maxCommandBytes - 1000;
 
 /**

@@ -98,7 +98,8 @@ async function replaceState(target: Target, { status, wanted, request }: Staged,
     .then(() => null, returning());
   // A node that has missed its removal still has the former state, which only `force` replaces.
   const unplaced = await place(wanted, "force").then(() => null, returning());
-  // If this is lost, the record does nothing until the node is the only member again.
+  // The node has stored the list of members that the group gets back, and this call deletes that list. If the call is
+  // lost, the list has no effect until the node is the only member again.
   if (unplaced === null) await send({ ...request, step: "end" }, 0).catch(returning());
   if (failure === null && unplaced === null) return;
   const advice = "Repeat the restore. Until then, the group may have a single node.";

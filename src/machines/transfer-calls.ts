@@ -60,7 +60,10 @@ export async function callOnce(
   });
 }
 
-/** For `catch`: throws an `ApiError` again, with what has become of the whole task before its cause, and advice after it. */
+/**
+ * Returns a handler for `catch` that rethrows an `ApiError` with a longer message: first the `outcome` of the whole
+ * export or restore, then the error's own message, then the `advice`.
+ */
 export function explaining(outcome: string, advice = "", ambiguous = false): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof ApiError)) throw error;
