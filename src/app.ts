@@ -94,6 +94,6 @@ const misplaced =
 
 /**
  * Counts the calls of `createApp`. The local cluster of the command line looks for the API only in a Worker that has
- * made one.
+ * created an app.
  */
 export const createdApps = { count: 0 };

@@ -24,7 +24,10 @@ export interface MountedStore {
   readonly middleware: (c: HonoContext, next: () => Promise<void>) => Promise<Response | void>;
 }
 
-/** A local cluster finds the store by these. */
+/**
+ * The paths that were passed to `mountStore`. A local cluster, which runs the user's Worker on a developer's machine,
+ * looks for the HTTP API below them.
+ */
 export const mountedPaths = new Set<string>();
 
 /**

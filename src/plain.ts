@@ -5,8 +5,9 @@
  */
 
 /**
- * A bundle with this module would serve without replication, and on other data. So a Worker that contains it must not start. Only
- * globals decide, because a deployment can have any variable. Every version of vitest sets its own before it loads a module.
+ * Throws if this module runs in a deployed Worker, which would serve without replication, and on other data. The test
+ * uses only globals, because a deployment can have any variable. Every version of vitest sets its global before it
+ * loads a module.
  */
 function refuseDeployment(): void {
   if ("__vitest_worker__" in globalThis || !("WebSocketPair" in globalThis && "HTMLRewriter" in globalThis)) return;
