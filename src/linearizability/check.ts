@@ -1,5 +1,5 @@
 /**
- * Checks each part of a history for linearizability, and finds the shortest counterexample.
+ * Checks each part of a history for linearizability, and finds a short counterexample.
  *
  * A history lists the requests and responses of concurrent clients, with their times. It is linearizable if some order
  * of its operations respects those times, and explains every response by a sequential `Model`. This is the entry point
@@ -18,7 +18,7 @@ export interface Report {
   /** `unknown` if no part is violated, but the search gave up on one. */
   readonly verdict: "linearizable" | "violated" | "unknown";
   readonly operations: number;
-  /** Those with an unknown outcome. */
+  /** How many operations got no response, so that their outcome is unknown. */
   readonly unknown: number;
   readonly parts: number;
   readonly configurations: number;

@@ -7,7 +7,7 @@
  * bounds, until a read returns it.
  */
 
-/** A write of one or more keys that is the newest of at least one of them. */
+/** A write of one or more keys. It stays in the state until later writes have replaced all of its keys. */
 interface Write {
   /** The keys for which this is the newest write, with their values. */
   readonly values: ReadonlyMap<string, string>;
@@ -23,7 +23,7 @@ export interface KeyValueState {
   readonly writes: readonly Write[];
   /** The highest known revision. */
   readonly floor: number;
-  /** How many writes with unknown revisions followed it, for a store without gaps. */
+  /** How many writes with unknown revisions have followed `floor`. Always 0 if `gap` is null. */
   readonly opened: number;
   /** Null if the store may leave out revisions. */
   readonly gap: Gap | null;

@@ -2,9 +2,9 @@
  * The contract between the checker and a model of a sequential store.
  *
  * The checker searches for an order of concurrent operations in which each response is the one that a store without
- * concurrency would give. A model describes that store, chiefly by `step`. Its optional members only make the search
- * faster. One of them is the "place" of an operation: a number, such as the revision in its response, that shows its
- * position in the order.
+ * concurrency would give. A model describes that store, chiefly by `step`. Its optional members rule out orders that
+ * the search would otherwise have to try. One of them is the "place" of an operation: a number, such as the revision in
+ * its response, that shows its position in the order.
  */
 
 import type { Completion, Operation } from "./history.ts";
@@ -39,10 +39,16 @@ export interface Model<State, Call, Answer> {
   /** Returns whether an operation with this place can still follow in a state. */
   mayFollow?(state: State, place: number): boolean;
 
-  /** If two states differ in nothing else, the one with the lower number allows all that the other does. */
+  /**
+   * Orders states that have the same fingerprint: the state with the lower burden allows every operation that the other
+   * one allows.
+   */
   burden?(state: State): number;
 
-  /** Operations with a place take effect in its order, equal ones in any; null for an unknown place. */
+  /**
+   * Returns the place of an operation, or null if its response does not show one. Operations take effect in the order
+   * of their places, and those with equal places in any order.
+   */
   place?(call: Call, answer: Answer): number | null;
 
   /** The search tries operations with lower ranks first. */

@@ -4,17 +4,18 @@
  * This is the core of the linearizability checker, and `check.ts` runs it on each part of a history. It is a
  * depth-first search: it appends an operation that the times allow next, asks the `Model` whether its response fits,
  * and goes back if none does. An operation is "unknown" if its client got no response. The model can give a completed
- * one a "place", such as its revision, and those must then appear in that order.
+ * operation a "place", such as its revision. Operations with places must appear in the order of those.
  *
  * J. M. Wing and C. Gong, "Testing and verifying concurrent objects", 1993; G. Lowe, "Testing for linearizability",
- * 2017. A configuration is the set of operations in the order and the resulting state; the search visits none twice.
- * Three rules keep long histories with many unknown outcomes feasible:
+ * 2017. A configuration is the set of operations in the order and the resulting state. The search skips one that it has
+ * visited, except after a forced step. Three rules keep long histories with many unknown outcomes feasible:
  *
- * - An operation that fits and changes nothing is placed at once, without alternatives: if it can come later, it can
- *   come now.
- * - Operations with unknown outcome are tried last and may be left out. The next operation must depend on them:
- *   otherwise the order without them is as good.
- * - If two configurations differ only in these, the one that has used fewer allows all that the other does.
+ * - An operation that fits and changes nothing is a "forced" step: it is appended at once, without alternatives. If it
+ *   can come later, it can come now.
+ * - Unknown operations are tried last and may be left out. The next operation must depend on them: otherwise the order
+ *   without them is as good.
+ * - If two configurations differ only in their unknown operations, the one that has used fewer allows all that the
+ *   other does.
  */
 
 import type { Completion, Operation } from "./history.ts";
@@ -70,12 +71,18 @@ export class Search<State, Call, Answer> {
   private readonly limits: SearchLimits;
   private readonly completed: Completed<Call, Answer>[] = [];
   private readonly unknown: Operation<Call, Answer>[] = [];
-  /** The completed operations that are not yet in the order, sorted by invocation: a ring through position `length`. */
+  /**
+   * `next` and `previous` are a circular linked list of the completed operations that are not yet in the order, sorted
+   * by invocation. Their items are positions in `completed`. The extra position `completed.length` is the list's head.
+   */
   private readonly next: Int32Array;
   private readonly previous: Int32Array;
   private readonly ordered: Uint8Array;
   private orderedCount = 0;
-  /** The completed operations with a known place, in that order. */
+  /**
+   * The positions of the completed operations that have a place, sorted by it. "Ordinal" is another word for that
+   * place, and an operation's `rank` is its index in this list.
+   */
   private readonly byOrdinal: readonly number[];
   /** All operations before this rank of `byOrdinal` are in the order. */
   private lowestRank = 0;
@@ -224,7 +231,10 @@ export class Search<State, Call, Answer> {
     return moves;
   }
 
-  /** Returns whether a call cannot have led from one state to the other. */
+  /**
+   * Returns whether a call depends on the unknown operation before it, because it could not have led to `after` from
+   * the state `without` that operation. True if no unknown operation precedes it.
+   */
   private differs(after: State, without: State | null, call: Call, answer: Answer | null): boolean {
     if (without === null) return true;
     const result = this.model.fingerprint(after);

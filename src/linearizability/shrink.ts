@@ -1,9 +1,9 @@
 /**
- * Reduces a history that is not linearizable to a minimal counterexample.
+ * Reduces a history that is not linearizable to a short counterexample.
  *
  * A failed history can have thousands of operations, of which a few show the violation. So the checker first cuts it
- * off at the earliest time at which it is violated, and then removes as many reads as it can. It keeps all writes,
- * because removing one could cause a violation that never happened.
+ * off at the earliest time at which it is violated, and then removes as many reads as it can. It keeps all writes up to
+ * that time, because removing one could cause a violation that never happened.
  */
 
 import { historyUntil, type Operation } from "./history.ts";
