@@ -1,9 +1,9 @@
 /**
  * Walks through the values that contain other values: arrays, maps, sets, errors and plain objects.
  *
- * Two modules look into the arguments and results of calls. The codec encodes them. The output gate, which delays
- * whatever a class sends until its writes are committed, searches them for streams and functions. If the gate missed a
- * kind of container that the codec carries, a stream in it could leave too early. So both use `contentsOf`.
+ * The codec looks into the arguments and results of calls in order to encode them. The output gate, which delays what a
+ * class sends until its writes are committed, searches them for streams and functions. If the gate missed a kind of
+ * container that the codec carries, a stream in it could leave too early. So both rely on `contentsOf`.
  */
 
 export type Field = [name: string, item: unknown];
@@ -12,7 +12,7 @@ export interface Contents {
   readonly kind: "array" | "map" | "set" | "error" | "plain";
   /** The keys and values of a map alternate. An array is its own list, and can have holes. */
   readonly items: readonly unknown[];
-  /** Those of an error include the ones that are not enumerable, such as `cause`. */
+  /** Returns the named properties. For an error, they include properties that are not enumerable, such as `cause`. */
   readonly fields: () => Field[];
 }
 
@@ -73,7 +73,7 @@ export function* partsOf(value: unknown): Generator {
   for (const one of objects) {
     const contents = contentsOf(one);
     const isListed = contents !== undefined && contents.kind !== "array";
-    // A clone takes the fields of any instance of a class.
+    // An instance of another class is opened too, because `structuredClone` copies its fields.
     const parts = isListed ? [...contents.items, ...contents.fields().map(([, item]) => item)] : Object.values(one);
     for (const part of parts as unknown[]) {
       if (objects.has(part as object)) continue;

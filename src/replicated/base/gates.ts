@@ -23,7 +23,7 @@ export interface CallQueue {
 
 /** One call of a class to the outside, which has not been made yet. */
 export interface DeferredCall {
-  /** Its errors reach the promise that the method got, or nothing. */
+  /** Makes the call. If it fails, the promise that the method has got for it rejects, if there is one. */
   make(callQueue?: CallQueue): void;
   /** Rejects the promise of its result. */
   refuse(error: Error): void;

@@ -1,10 +1,10 @@
 /**
  * The contract of the parts of a replicated object.
  *
- * A "part" is one of the library's own features that a method can use: schedules, effects, the list of connected
- * clients, or the notices for backups. Each keeps its state in tables beside those of the class, so that it commits
- * together with the method's writes. `ClassMachine` asks each part when its next timer is due, and passes it the
- * timer's commands and its own.
+ * A "part" is one of the library's own features of an object: schedules, effects, the list of connected clients, or the
+ * notices for backups. Each keeps its state in tables beside those of the class, so that it commits together with a
+ * method's writes. `ClassMachine` asks each part when its next timer is due. It passes a part the commands of that
+ * timer, and the commands that are addressed to the part.
  */
 
 import type { ByteReader } from "../../bytes/records.ts";
@@ -36,7 +36,10 @@ export interface CommandContext {
    * @param retry called if the cause of its error can pass, such as a deploy or a full storage
    */
   run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: Retry): void;
-  /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
+  /**
+   * Calls `work` when the methods that were passed to `run` have ended. If the command may await, `run` only queues its
+   * method, so `work` is queued too. `isFull` counts the writes of a method only once it has run.
+   */
   afterMethods(work: () => void): void;
 }
 

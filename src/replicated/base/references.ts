@@ -10,12 +10,15 @@ import { contentsOf } from "./containers.ts";
 import { isOfPlatform, OpenTarget } from "./runtime.ts";
 
 /**
- * A receiver gets the names of a function's fields. This entry among them says that any name may exist. A Worker of
- * 0.8.0 takes it for one more field.
+ * The receiver of a function gets a list of the names of its fields. If the list has this entry, the function can have
+ * a field of any name. A Worker of 0.8.0 takes the entry for one more field.
  */
 export const anyField = "#any";
 
-/** Whether a receiver reaches its inherited members instead of its own fields. One that is a function is a stub, or a member of one. */
+/**
+ * Whether the value is a target, of which a receiver reaches the inherited members and not the own fields. A target
+ * that is also a function is a stub of the platform, or a member of such a stub.
+ */
 export function isTarget(value: unknown): boolean {
   return isOfPlatform(value, "RpcTarget", "RpcStub", "RpcPromise", "RpcProperty");
 }

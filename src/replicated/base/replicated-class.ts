@@ -64,12 +64,15 @@ export interface Scope {
    * where a constructor's writes are skipped.
    */
   readonly mayWrite: () => boolean;
-  /** Given for a constructor. It notices whether that writes to what it has read. */
+  /** Given for a constructor. Notices whether the constructor writes to a key or a table that it has read. */
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
   /** Tracks where a plain object would have committed, for `abort` (`CommitPoints`). Only a wrapped class has it. */
   readonly commits?: { wrote(): void; reached(): void; beginTransaction(): () => void } | undefined;
-  /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. `lastChanges` follow the writes that it keeps. */
+  /**
+   * Fails the call of a wrapped class as `ctx.abort()` does in a plain object. The writes up to the last commit point
+   * stay, and `lastChanges` are stored after them.
+   */
   readonly abort: (error: Error, lastChanges?: readonly Change[]) => void;
   /** Call it with each error that a plain object would not throw. */
   readonly refused: (error: Error) => void;
@@ -100,7 +103,10 @@ export class Thrown {
 export class Unfinished {
   /** Called when the code has ended. Its error undoes the call. */
   readonly finish: () => unknown;
-  /** With it, the run first lasts until this promise resolves, and `finish` returns at once. */
+  /**
+   * If it is given and returns a promise, the run waits for that promise before it calls `finish`. `finish` must then
+   * return its result synchronously.
+   */
   readonly wait: (() => Promise<unknown> | null) | undefined;
 
   constructor(finish: () => unknown, wait?: () => Promise<unknown> | null) {
@@ -121,7 +127,10 @@ export interface ClassConstructor {
   /** Sets the object of the scope's instance. */
   readonly construct: Code;
   readonly hasCallbacks: boolean;
-  /** If so, the constructor's callbacks can await the outside, as they could in 0.2.0 and 0.3.0. */
+  /**
+   * Whether the class defines `onCreate`. The callbacks that its constructor passes to `blockConcurrencyWhile` can then
+   * await the outside, as they could in 0.2.0 and 0.3.0.
+   */
   readonly hasOnCreate: boolean;
   readonly hasOnMigrate: boolean;
 }
@@ -204,8 +213,9 @@ export interface ReplicatedClass extends Transactions {
   /** Yields to the other objects in this isolate, if it has any. */
   readonly nextEvent?: () => Promise<unknown>;
   /**
-   * Waits until the code that has just returned is quiet. Returns whether it has reached for the storage meanwhile. From then on all
-   * code of the class counts as async. Missing: no code of the class goes on.
+   * Detects a method that looked synchronous, but has left code behind. Waits for the next event, and returns whether
+   * such code has tried to use the storage meanwhile. If so, all methods of the class count as async from then on.
+   * Missing if no code of the class can continue after its return.
    */
   readonly hasGoneOn?: () => Promise<boolean>;
   /** See `MethodRun.refusedLate`. Missing: no code of the class goes on. */
@@ -271,7 +281,10 @@ export class StorageFailure extends Error {
 
 /** Matches SQLite's code at the end of an error. The text before it can have any words of the class or its callers. */
 const code = /: (SQLITE_[A-Z]+)(?: \(extended: \w+\))?$/;
-/** They depend on the statement and the tables alone. All others, such as a full disk or a lock, can be this node's own. */
+/**
+ * The error codes that depend only on the statement and the tables, and so are the same on all nodes. Any other code,
+ * such as that of a full disk or a lock, can be a failure of this node alone.
+ */
 const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RANGE"].map((name) => `SQLITE_${name}`);
 
 /** Spending limits and quotas have no code of SQLite (Durable Objects docs and reports, 2026-12). */

@@ -2,7 +2,10 @@
 
 import { isHuge } from "../../support/size.ts";
 
-/** Never throws, as `String` does for an object without a prototype. That would end each leader that runs the code. */
+/**
+ * Unlike `String`, it never throws, even for an object without a prototype. Such an error would end each leader that
+ * runs the code.
+ */
 export function thrownText(thrown: unknown): string {
   try {
     if (ArrayBuffer.isView(thrown) && isHuge(thrown)) return `An array of ${thrown.byteLength} bytes.`;

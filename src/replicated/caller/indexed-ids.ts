@@ -17,7 +17,7 @@ import { afterCall } from "../sandbox/deferred-calls.ts";
 
 /** The platform continues the work of `waitUntil` for 30 s. */
 const timeoutMs = 25_000;
-/** The memory that an open call takes. */
+/** How much memory is counted for the call that enters an id, while a replicated method has it queued. */
 const callBytes = 8 * 1024;
 /**
  * For each id, the time from which `toString` enters it again, or infinity after a success. A flag would not do,

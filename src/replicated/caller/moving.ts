@@ -3,9 +3,9 @@
  *
  * During a move, each name has two objects: an ordinary ("plain") Durable Object in the old binding, and a replicated
  * one. A caller with `movingFrom()` does not know which one has the data. So it tries the replicated object first, with
- * the flag `mustHaveMoved`. If that refuses, the caller asks the plain object to move, and tries once more. If anything
- * fails, it calls the plain object, which serves or forwards every call. A `Route` is that procedure, and a "sweep" is
- * an explicit `move()`.
+ * the flag `mustHaveMoved`. If that refuses, the caller asks the plain object to move, and tries once more. If the move
+ * fails or the call is refused again, it calls the plain object, which serves or forwards the call. A `Route` is that
+ * procedure, and a "sweep" is an explicit `move()`.
  */
 
 import { logAccess } from "../../cluster/base/log.ts";
@@ -70,7 +70,10 @@ export function requireMoveFormat(env: object): void {
   if (!mayWrite(env, "0.5")) throw new Error('Objects move only with RAFT_FORMAT = "0.5" or later.');
 }
 
-/** Calls `otherwise` if the replicated object has refused the call. It keeps that result, so a late repetition can't run either. */
+/**
+ * Calls `otherwise` if the replicated object has refused the call because it does not have the data. The object stores
+ * that refusal as the call's result, so a late repetition of the call can't run either.
+ */
 export function unlessAbsent<Result>(
   sent: Promise<Result>,
   otherwise: (absence: Absence) => Promise<Result>,
@@ -90,7 +93,8 @@ export function guardedRoute(namespace: DurableObjectNamespace, env: object): Ro
 }
 
 /**
- * The old binding serves or forwards any call, so it is the answer to every failure of a move.
+ * Returns the route of a stub from `movingFrom()`. If a move fails, the route falls back to the old binding, which
+ * serves or forwards any call.
  *
  * @param name undefined if the caller has only an id
  * @param open returns a new stub of the old binding

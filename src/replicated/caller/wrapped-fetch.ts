@@ -145,8 +145,10 @@ function locationOf({ status, headers }: PackedResponse): string | undefined {
 }
 
 /**
- * Without the flag `request_signal_passthrough`, the platform ignores the signal of a request that a Worker passes on, so such a call
- * can outlast its client in `waitUntil`. No member shows which signals those are. But for any other aborted one, a call fails unsent.
+ * Returns whether the platform would obey this aborted signal. Without the flag `request_signal_passthrough`, it
+ * ignores the signal of an incoming request that a Worker passes on, so such a call can outlast its client in
+ * `waitUntil`. No member of a signal shows whether it is one of those. So we try a request with it: with any other
+ * aborted signal, the request fails before it is sent.
  */
 async function isObeyed(target: Target, signal: AbortSignal): Promise<boolean> {
   const node = namespaceOf(target).getByName(objectName(target.group, "n1"));

@@ -39,7 +39,10 @@ export async function collect(target: Target, claim: Claim, headers = {}, init: 
   throw interrupted();
 }
 
-/** Takes the result of a first segment, and returns that of the whole call. If the node is lost, the log shows whether the call has ended. */
+/**
+ * Takes the result of a call's command, and returns the final result, which it collects if the first is a claim. If the
+ * node is lost, it asks the group whether the final result is in the log.
+ */
 export async function finalResult(target: Target, first: CallResult, signal?: AbortSignal): Promise<CallResult> {
   const claim = claimIn(first);
   if (claim === undefined || claim.head !== undefined) return first;

@@ -3,8 +3,8 @@
  *
  * The platform lets a request wait for six calls at a time, and queues the rest. Suppose that a request calls fifty
  * replicated objects, each with a node in a region that hangs. Six calls to that region would block all others,
- * although every group still has a majority. So the calls that the stubs begin together form a `FanOut`. Before it
- * calls the nodes of a region, it sends one "probe" there, and the other calls to that region wait outside of the
+ * although every group still has a majority. So the calls that the stubs begin together form a `FanOut`. Before a large
+ * one calls the nodes of a region, it sends one "probe" there, and the other calls to that region wait outside of the
  * platform's queue until a probe is answered.
  *
  * A probe costs a round trip. If only the probed object hangs, the others wait for the next probe, which can cost them
@@ -44,7 +44,10 @@ export function joinFanOut(namespace: object, group: Group): FanOut {
   return present;
 }
 
-/** The namespace of a target as the isolate knows it, whichever request calls. */
+/**
+ * Returns the real binding of a target, which `FanOut.guard` may have wrapped for one request. The isolate's caches use
+ * it as their key.
+ */
 export function namespaceOf({ env }: Target): DurableObjectNamespace {
   return bindings.get(env.RAFT_NODE) ?? env.RAFT_NODE;
 }

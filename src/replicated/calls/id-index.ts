@@ -28,7 +28,10 @@ interface Entry {
   readonly hasIndex: boolean;
 }
 
-/** No name has such a hash, so these groups never get a name, and run no code of the class. */
+/**
+ * The groups of the index have this prefix, followed by the last digit of an id. No name of an object has such a hash,
+ * so no caller gives these groups a name, and they run no code of the class.
+ */
 const groupPrefix = `sha256.${"0".repeat(55)}`;
 const maxKnownIds = 4096;
 /** Longer names are not cached. The platform's own ids have no longer name either. */

@@ -34,8 +34,8 @@ export function idOf(namespace: DurableObjectNamespace, name: string): DurableOb
 }
 
 /**
- * Returns the id with this text. The platform's `equals` throws an error for any other object than one of its own ids, so the result
- * is one of those. If no namespace knows the text, an id that no object has carries it.
+ * Returns an id that has this text. The platform's `equals` throws an error for anything but a real id, so the result
+ * must be one. If no namespace accepts the text, we take a real id that no object has, and replace its `toString`.
  */
 export function idWithText(
   text: string,

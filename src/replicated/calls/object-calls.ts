@@ -1,7 +1,7 @@
 /**
  * Sends commands and queries to the groups of replicated objects.
  *
- * The stubs, effects, moves and backups all reach an object through these functions. They encode a call of a method,
+ * The stubs, effects, moves and backups call an object's methods through `read` and `write`. Those encode the call,
  * pass it to a `ClusterClient`, which finds the leader and retries, and decode the result. A `Target` names the
  * object's group, and has the binding and the timeout.
  */

@@ -10,7 +10,10 @@ import { isIdentifier } from "../../env.ts";
 import { ownText } from "../../support/own-text.ts";
 
 const prefix = "sha256.";
-/** A name of this form is hashed like others, or it would reach the object of the name whose hash it is. */
+/**
+ * The form of a hashed name. If a user's name has this form, it is hashed too. Otherwise it would reach the object
+ * whose name has that hash.
+ */
 const hashed = /^sha256\.[\da-f]{56}$/;
 
 /** Returns null if the name can't be that of the group itself. */

@@ -10,24 +10,30 @@
 import type { CallResult } from "./call-codec.ts";
 import type { PackedResponse } from "./http.ts";
 
-/** Has the name of a claim, in a request to its node. */
+/** A caller's request to the node of a claim has the claim's id in this header. */
 export const collectHeader = "x-replicated-collect";
-/** In such a request, after how many milliseconds the caller asks again if it still waits. Workers of 0.5.0 do not send it. */
+/**
+ * In that request, the interval in milliseconds at which the caller asks again while it waits. Workers of 0.5.0 do not
+ * send it.
+ */
 export const patienceHeader = "x-replicated-patience";
 /**
- * In such a request, it allows the node to let the platform encode the body. In the response it says that the node has done so, and
- * that the status is the class's. 0.5.0 knows neither, and passes on the bytes of the class.
+ * In that request, it allows the node to have the platform compress the body, as the class's `Content-Encoding` asks.
+ * In the response, it says that the node has done so, and that the status is that of the class's response. 0.5.0 does
+ * not know the header, and passes on the class's bytes unchanged.
  */
 export const encodingHeader = "x-replicated-encoding";
 /**
- * A call that runs no code, and only takes the waiting segments into the log. With the id of a claim, it returns the encoded result that
- * the last segment has stored under that id, if there is one. No class can have a method of this name.
+ * The method of a command that runs no code of the class. Like any command, it takes the writes of later segments into
+ * the log. A caller that has lost the node of its claim sends it with the claim's id, and gets the call's encoded
+ * result if the last segment has stored one. No class can have a method of this name.
  */
 export const segmentMethod = "#turn";
 
 /**
- * The only RPC method of a node. It takes the names of claims, and either receives the references that a caller lends to one call, or
- * returns a lease for each reference of a result.
+ * The RPC method by which a caller exchanges functions and `RpcTarget`s with the node of a claim. It takes the ids of
+ * claims. It either receives the references that the caller lends to one call, or returns a lease for each reference in
+ * a result.
  */
 export const meetMethod = "#meet";
 

@@ -67,7 +67,8 @@ export function unpackRequest(packed: PackedRequest, signal?: AbortSignal): Requ
     if (length === null) headers.set("transfer-encoding", "chunked");
     else headers.set("content-length", String(length));
   }
-  // The platform's would forget the length of both bodies. It throws if the body is being read.
+  // The platform's `clone` would lose the length of the body, in the copy and in the original. We call it only if the
+  // body is used or being read, so that it throws its usual error.
   const clone = (): Request =>
     request.bodyUsed || request.body?.locked === true
       ? Request.prototype.clone.call(request)

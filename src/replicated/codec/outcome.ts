@@ -14,7 +14,10 @@ import { decodeValue, encodeValue } from "./values.ts";
 
 /** SQLite's rows have at most 2 MB. */
 export const maxResultBytes = 1_500_000;
-/** The platform's limit for RPC. A result that no row can hold is collected from its node, and never stored. */
+/**
+ * The platform's limit for RPC. A result between `maxResultBytes` and this size is never stored, and the caller fetches
+ * it from the node that has run the call.
+ */
 export const maxCollectedBytes = 32 * 1024 * 1024;
 
 /** An outcome that is encoded already. */

@@ -35,7 +35,7 @@ export function asPassed<Value>(value: Value): Value {
  * @param attachments is given if the error can travel in a parcel
  */
 export function asThrown(error: unknown, attachments?: Attachments): unknown {
-  // The library recognizes these two later.
+  // The errors of `ctx.abort()` and of maintenance stay unchanged, because the library must recognize them later.
   if (!(error instanceof Error) || aborts.has(error) || isClosedObjectError(error)) return error;
   if (!copiesErrorFields) return fromText(error);
   try {

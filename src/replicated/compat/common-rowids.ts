@@ -23,8 +23,8 @@ interface KeyedTable {
 }
 
 /**
- * Runs statements that give each row its rowid of this node, whichever it has on another. Changed rows are found by them, and
- * snapshots of 0.2.0 did not carry them.
+ * Runs the statements that give each row, on every node, the rowid that it has on this one. The log finds changed rows
+ * by their rowids, and snapshots of 0.2.0 did not carry those.
  *
  * @param sql is recorded
  */

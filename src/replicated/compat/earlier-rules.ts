@@ -7,8 +7,9 @@
  */
 
 /**
- * A node's rules (`StateMachine.rules`) are the version of its class plus this. 0.2.0 names the version alone, and refuses entries
- * whose rules are higher than this. So it never gets tables that it can't keep.
+ * A node's rules (`StateMachine.rules`) are the version of its class plus this number. A node of 0.2.0 reports the
+ * version alone, and refuses entries whose rules are higher than this number. So it never gets tables that it can't
+ * keep.
  */
 export const rulesBefore = 5;
 

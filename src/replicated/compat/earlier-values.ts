@@ -14,8 +14,9 @@ import { readMark, writeMark } from "../base/marks.ts";
 import { encodeForPut } from "../codec/values.ts";
 
 /**
- * A migrator can have its journal among these values, and would begin again without it. So snapshots carry them with the tables
- * that they describe. Digests leave them out, because each node can have drawn its own.
+ * A migrator can have stored its list of finished migrations among these values, and would run them all again without
+ * it. So snapshots carry this table together with the class's tables. Digests leave it out, because each node ran its
+ * own constructor, and can have stored other values.
  */
 export const earlierValuesTable = "replicated_earlier_values";
 const mark = "earlier values";

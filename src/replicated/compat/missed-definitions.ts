@@ -14,7 +14,10 @@ export function lacksDefinition(error: unknown): boolean {
   return /no such (?:table|column)|has no column named|columns but \d+ values/.test(String(error));
 }
 
-/** Returns those of a constructor's definitions that can run twice. It can alter a table before it creates it, so tables go first. */
+/**
+ * Returns the constructor's `CREATE … IF NOT EXISTS` and `ALTER TABLE … ADD` statements, which are safe to run twice.
+ * Those that create tables come first, because a constructor can alter a table before it creates it.
+ */
 export function repeatableDefinitions(statements: readonly Statement[]): readonly Change[] {
   const ensures = ({ tokens }: Statement): boolean =>
     tokens[0]?.key === "create" && tokens.slice(0, 6).some(({ key }) => key === "exists");

@@ -14,11 +14,14 @@ import type { Sql } from "../../state-machine.ts";
 import { readMark } from "../base/marks.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 
-/** Earlier releases store and ignore both. */
+/** The names of the marks, which are numbers in a replicated table. Earlier releases store both, and ignore them. */
 export const setupMarks = {
   /** The object has run a command under the format of 0.3.0. */
   firstFormat: "setup of 0.3",
-  /** 0.5.0 or later has created the object. Earlier objects can rely on an assignment of the same value going unnoticed. */
+  /**
+   * 0.5.0 or later has created the object, so `countsAssignments` applies. The class of an older object can rely on the
+   * library not noticing an assignment that leaves a field's value as it was.
+   */
   assignments: "setup assignments",
 } as const;
 

@@ -11,7 +11,7 @@ import { writtenTable, withViews } from "../tables/reach.ts";
 import type { Statement } from "../tables/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
-/** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
+/** Notices when a setup writes to a key or a table that it has read before. */
 export class Updates {
   private hasUpdated = false;
   /**

@@ -24,8 +24,9 @@ const firstId = 2 ** 52;
  */
 const prefix = "#effect ";
 /**
- * After a rollback, 0.6.0 makes the effects and takes their copies for schedules of a missing method. It keeps such a schedule until
- * it is an hour late, and another upgrade in that time would repeat the effect. So a copy is that late from the start.
+ * How far a copy is backdated. After a rollback, 0.6.0 makes the effects itself, and takes their copies for schedules
+ * of a missing method. It keeps such a schedule until it is an hour late. Another upgrade in that hour would turn the
+ * copy into an effect again, and so repeat it. So a copy is an hour late from the start.
  */
 const backdatedMs = 3_600_000;
 const maxBytesPerCommand = 32_000_000;

@@ -159,14 +159,20 @@ export class Effects implements Part, EffectQueue {
     return this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
   }
 
-  /** By how much the timer is late that gives up an effect, and so runs its method. */
+  /**
+   * Returns by how much the earliest due effect has passed its deadline. The timer gives up such an effect, and so runs
+   * the method that awaits its result.
+   */
   lateMs(clusterMs: number, timeMs: number): number {
     const select = `SELECT min((SELECT ends_ms FROM replicated_effects AS e WHERE e.target = t.target ORDER BY number LIMIT 1))
       AS ends_ms FROM replicated_targets AS t WHERE is_paused = 0 AND due_ms <= ?`;
     return timeMs - (this.sql.exec<{ ends_ms: number | null }>(select, clusterMs).toArray()[0]?.ends_ms ?? timeMs);
   }
 
-  /** Whether a report is about an effect that this instance has taken over. Its method may have ended earlier leaders. */
+  /**
+   * Whether a report has the result of an effect that was added before this machine started, or by another leader. The
+   * method that takes such a result may have crashed earlier leaders (`FatalTimers`).
+   */
   reportsInherited(reader: ByteReader): boolean {
     try {
       return decodeAttempts(reader).some(({ number }) => number < this.own.first || number > this.own.last);

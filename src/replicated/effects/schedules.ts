@@ -137,7 +137,10 @@ export class Schedules implements Part {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
   }
 
-  /** Takes back an attempt that has come while an earlier handler still waits. If that is lost, this attempt follows. */
+  /**
+   * Postpones an attempt of the alarm that is due while an earlier handler still waits for the outside. If that handler
+   * is lost with its instance, the postponed attempt runs.
+   */
   putOffAlarm(retries: number, scheduledMs: number, clock: Clock, inMs = putOffMs): void {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", retryId);
     this.insert(retryId, inMs, alarmMethod, encodeValue([retries, scheduledMs], ""), clock);
@@ -210,7 +213,8 @@ export class Schedules implements Part {
 
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql) || isVacant(this.sql) || this.isPaused(command)) return;
-    // The effects take these rows first, so that they stay ahead of those that a method adds.
+    // A restored backup can have effects in the form of schedules (`effect-copies.ts`). Those must become effects again
+    // before any method runs, so that they stay ahead of the effects that it adds.
     if (firstEffectCopy(this.sql) !== null) return;
     const retryMs = readMark(this.sql, spaceMark);
     const isWaiting = retryMs !== undefined && command.clusterMs < retryMs;

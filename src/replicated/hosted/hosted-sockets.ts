@@ -89,7 +89,8 @@ export class HostedSockets {
   /** Responds to a Worker that asks for a socket. */
   collect({ headers }: Request): Response {
     const webSocket = this.clientEnds.collect(headers);
-    // With this status, a Worker that brings the ticket of a leader with an earlier format tries another node.
+    // A leader with an earlier `RAFT_FORMAT` gives the Worker a ticket that any relaying node takes. This node does not
+    // relay, and with the status 503 the Worker tries another one.
     if (webSocket === undefined) return new Response(null, { status: 503 });
     this.watch(this.host.node());
     return new Response(null, { status: 101, webSocket });
@@ -160,8 +161,9 @@ export class HostedSockets {
   }
 
   /**
-   * Runs a handler in a segment of its own, and ends when all that it has sent has left. That takes confirmed leadership even if it
-   * has sent nothing, so a leader that is cut off soon closes a client that sends. As in a plain object, an error is only logged.
+   * Runs a handler in a segment of its own, and resolves when all that it has sent has left. That needs a majority to
+   * confirm the leader, even if the handler has sent nothing. So a leader that is cut off notices it at a client's next
+   * message, and closes the socket. As in a plain object, an error of the handler is only logged.
    */
   private async event(one: GatedSocket, handle: Handle): Promise<void> {
     const { host } = this;

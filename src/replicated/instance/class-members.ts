@@ -17,8 +17,9 @@ export const taken = {
 const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest", "alarm", ...Object.keys(taken)];
 
 /**
- * Gives the object the node's handler of an event. Calls `replaced` after the constructor if a field has taken its place. One that
- * wraps the handler has read it before.
+ * Gives the object the node's handler of an event. If a field of the class has replaced that handler, it calls
+ * `replaced` after the constructor. A wrapper around the handler is allowed. We recognize one because it reads the
+ * handler before it sets the field.
  */
 export function keepHandler(object: object, name: string, handler: unknown, replaced: () => void): void {
   let isRead = false;
@@ -52,7 +53,10 @@ export function isAsync(method: unknown): boolean {
   return Object.prototype.toString.call(method) === "[object AsyncFunction]";
 }
 
-/** Whether the class declares any method as async, which its others can then start. `onRequest` runs outside of calls. */
+/**
+ * Whether the class declares any method as async. Its synchronous methods can then start that one without awaiting it.
+ * `onRequest` does not count, because it runs outside of calls.
+ */
 export function hasAsyncMethod(object: object, base: object): boolean {
   const owner = Object.getPrototypeOf(object) as object | null;
   if (owner === null || owner === base) return false;

@@ -95,7 +95,10 @@ export class Construction {
     throw failureOf(errors[0]);
   }
 
-  /** The constructor can change the tables. In a class without `onCreate`, the hook that follows runs its callbacks. */
+  /**
+   * Lets the constructor change the tables. If the class defines no `onCreate`, the setup does not run here, because
+   * the default `onCreate` or `onMigrate` runs it next.
+   */
   *forMigration(isLenient = false): Steps<Instance> {
     const instance = new Instance();
     const setup = isLenient ? new ConstructorSql(this.host, { ...writing, isLenient }) : undefined;
@@ -108,7 +111,8 @@ export class Construction {
     }
     if (this.runsOnce) this.warnOfFields(instance);
     if (this.runsOnce || !this.code.hasOnCreate || instance.callbacks.length === 0) return instance;
-    // A callback can load what the hook has yet to create. This instance runs no method.
+    // The setup can read tables that `onCreate` or `onMigrate` has yet to create. We ignore that error, because this
+    // instance runs no method.
     const run = (): Promise<void> =>
       instance.runCallbacks().catch((error: unknown) => {
         if (!lacksDefinition(error) && !lacksDefinition((error as Error | null)?.cause)) throw error;

@@ -14,7 +14,10 @@ export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & {
 };
 
 interface ContextHost {
-  /** Other code wraps the node, as Sentry does, and can keep notes in the node's own `kv`, which no class sees. */
+  /**
+   * Whether the running code belongs to the class. Code that wraps the node, as Sentry does, keeps the node's own `kv`
+   * for its notes, which the class never sees.
+   */
   readonly isClassCode: () => boolean;
   /** Called first by `abort` of the node's context. */
   readonly beforeAbort: () => void;

@@ -59,8 +59,8 @@ export class ClassDigests {
 }
 
 /**
- * Snapshots of 0.2.0 have changed the types of values and the rowids. A class can notice that, so its tables are
- * compared with both. The library can't notice it in its own tables, so those are not.
+ * Snapshots of 0.2.0 have changed the types of some values, and the rowids. A class can notice either, so the digests
+ * of its tables include both. Neither matters in the library's own tables, whose digests leave them out.
  */
 function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): readonly Shape[] {
   return machineTables(sql)

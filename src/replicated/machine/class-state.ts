@@ -177,17 +177,20 @@ export class ClassState {
     return this.version === 0 || ((this.isOld || this.isErased) && this.failure === null);
   }
 
-  /** The error of each call; null if calls can run. Beside 0.2.0 they run on the old tables until all nodes can have the new ones. */
+  /**
+   * The error with which each call fails, or null if calls can run. If a migration has failed while nodes of 0.2.0 were
+   * members, calls run on the old tables until all nodes can have the new ones.
+   */
   get refusal(): Error | null {
     return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
   }
 
   /**
-   * Creates the first tables in the version of the class, or brings them to it. Returns
-   * null if they have it, or if the class can't. Call it in a transaction that is undone.
+   * Creates the tables, or migrates them to the version of the class. Returns null if they have that version, or if the
+   * migration fails. Call it in a transaction that is undone.
    *
-   * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
-   * it does.
+   * A migration of large tables can take longer than an election, so this node can lose its leadership and the entry.
+   * It keeps the changes, and proposes them without another run when it leads again.
    *
    * @param isBlank see `blankMark`
    */
@@ -260,8 +263,9 @@ export class ClassState {
   }
 
   /**
-   * The version that the tables get while all members know these rules. A migrator runs all its migrations at once, so it can't
-   * stop at a version in between. 0.2.0 takes no higher one than its own, so it waits for the end of that upgrade.
+   * Returns the version to which the tables may migrate while all members know these rules. A node of 0.2.0 takes no
+   * higher version than that of its own class. A migrator runs all its migrations at once, and can't stop at that
+   * version. So it waits until the upgrade from 0.2.0 is over.
    */
   private versionUnder(rules: number): number {
     const { version: own, migratesAtOnce = false } = this.host.object;

@@ -24,7 +24,10 @@ import type { Clock } from "../base/parts.ts";
 
 export const erasedMark = "erased";
 
-/** Records statements in place of rows, so the object can have any size. No trigger of the class runs. */
+/**
+ * The first step. The log gets a `DELETE` for each table in place of the deleted rows, so the object can have any size.
+ * No trigger of the class runs.
+ */
 export function eraseRows({ sql, capture, recorder, runner, parts, partTables }: MethodsHost): void {
   capture.record(true);
   const schema = capture.watch();

@@ -58,7 +58,10 @@ export class FatalTimers {
     return this.pauses.get(timers) ?? 0;
   }
 
-  /** Whether this node makes no effects. A waiting effect keeps commands coming, of which one ends the pause. */
+  /**
+   * Whether this node makes no effects. The timer of a waiting effect keeps proposing commands, and the first one after
+   * the end of the pause lifts it (`pass`).
+   */
   get pausesEffects(): boolean {
     return this.pauses.has(effects);
   }
@@ -72,7 +75,10 @@ export class FatalTimers {
     return true;
   }
 
-  /** The same for results of effects that an earlier leader may have reported. They come in any order, so all are watched. */
+  /**
+   * Like `begin`, for the method that takes the result of an effect, which an earlier leader may have crashed on. Such
+   * results come in any order, so all of them are watched, and not only the first.
+   */
   beginResults(clusterMs: number): boolean {
     if (this.watched !== null) return false;
     this.watch(effects, clusterMs + effectPauseMs);

@@ -1,9 +1,10 @@
 /**
  * Runs the code of a class, completely or not at all.
  *
- * The leader calls `Methods` for each method, constructor and migration of a user's class. It finds or constructs the
- * instance, and runs the code in a transaction (`Run`). If the code fails, it undoes the writes. It can't undo what the
- * code has done to the instance's fields, so it then drops the instance too, and the next call constructs another one.
+ * The leader calls `Methods` for the methods, constructors and migrations of a user's class, and any node calls it for
+ * reads. It finds or constructs the instance, and runs the code in a transaction (`Run`). If the code fails, it undoes
+ * the writes. It can't undo what the code has done to the instance's fields, so after undone writes it drops the
+ * instance too, and the next call constructs another one.
  *
  * Some writes could succeed here and fail on a follower, which would stop that node. Such writes are "rehearsed": the
  * leader undoes them, and applies their record as a follower will. The functions are generators, so that the same code
@@ -381,8 +382,9 @@ export class Methods {
   }
 
   /**
-   * Has no effect if it throws. Where changes cause others, meet checks or are recorded as statements, the leader first repeats the record as
-   * the other nodes will. So one that they could not repeat fails its call, and never reaches the log.
+   * Runs code that may write, and has no effect if it throws. The writes are rehearsed if they can cause other changes,
+   * if a check can refuse them, if they change definitions, or if the log gets their statements in place of rows. So a
+   * record that the other nodes could not repeat fails its call, and never reaches the log.
    */
   private *write<Result>({ options: { sql } }: Run, steps: Steps<Result>): Steps<Result> {
     const { capture, recorder } = this.host;

@@ -27,7 +27,7 @@ export function namesPartTable({ statement }: { readonly statement: string }): b
  * them from its start. So one node can have them empty while another has none.
  */
 export class PartTables implements Sql {
-  /** Its owner restores it when a transaction is undone. */
+  /** Whether the tables are created. `ClassMachine` restores this flag when a transaction is undone. */
   exist: boolean;
   /**
    * Whether they were created, if only in a transaction that was undone. The leader then creates them before its next

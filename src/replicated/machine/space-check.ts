@@ -12,7 +12,10 @@ import type { ReplicatedClass } from "../base/replicated-class.ts";
 /** The reserve has space for a record or a result of this length. */
 const smallBytes = 8 * 1024;
 
-/** Whether a batch should end. The log keeps it as a whole, in space that the tables may need. */
+/**
+ * Whether a batch should end because its entries are long for the free space. The log keeps a batch as a whole, in
+ * space that the tables may need.
+ */
 export function isLongFor(free: FreeSpace | undefined, logBytes: number): boolean {
   return free !== undefined && logBytes > Math.max(smallBytes, free.forWrites / 16);
 }

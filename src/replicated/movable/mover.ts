@@ -106,7 +106,10 @@ export class Mover {
     return (this.instance ??= new PlainInstance(this.ctx, this.host.construct));
   }
 
-  /** A constructor must see the alarm that wakes it. An empty object waits for its first call, so that a new name stays empty. */
+  /**
+   * Constructs the class at once if this object has data and serves, because its constructor must see the alarm that
+   * wakes it. An empty object waits for its first call, so that the constructor does not fill an object of a new name.
+   */
   async start(): Promise<void> {
     // Only a version without `movable` can have set this alarm.
     const alarmMs = this.departure.isOpen === true ? await this.ctx.storage.getAlarm() : null;
@@ -140,12 +143,18 @@ export class Mover {
     await awaitUpTo(running, Math.max(0, this.begunAtMs + patienceMs - Date.now()));
   }
 
-  /** Call it when the replicated object has refused a call. A move back has overtaken that, or the object was deleted and created. */
+  /**
+   * Call it when the replicated object has refused a forwarded call. Either a move back has overtaken that call, or the
+   * replicated object was deleted and created again.
+   */
   async refused(): Promise<void> {
     if (this.destination !== undefined && this.isSettled) await (this.running ?? this.begin());
   }
 
-  /** Without a caller, the alarm continues a step that was interrupted. The alarm of the class is then with the data. */
+  /**
+   * Before a move, runs the alarm handler of the class. After it, the class's alarm is in the replicated object, and
+   * this object's alarm continues a step that was interrupted, even if no caller comes.
+   */
   async alarm(info?: AlarmInvocationInfo): Promise<void> {
     if (this.destination === undefined) return await this.plain.alarm(info);
     if (this.isSettled) return;

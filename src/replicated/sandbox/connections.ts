@@ -3,8 +3,10 @@
  *
  * Nothing may leave a replicated class before its earlier writes are committed. A connection outlasts the call that
  * opened it, so each write to it has to wait at that "output gate" by itself. `ways-out.ts` installs these interceptors
- * on the platform's prototypes, for the whole isolate. Each asks `presentOutput` whether the running code belongs to a
- * replicated class, and passes on the calls of all other code unchanged.
+ * on the platform's prototypes, for the whole isolate. They pass on the calls of all other code unchanged.
+ *
+ * An instance of a class from `replicate()` that may wait has lasting "gates" (`presentGates`). Any other replicated
+ * method has an output gate only while it runs (`presentOutput`).
  */
 
 import { asOfNow } from "./binding-values.ts";
@@ -29,7 +31,11 @@ export const noteOwnStream: Interceptor = (real, args) => {
   return stream;
 };
 
-/** An upload with a fixed length can't be replaced by a gated stream, so it counts as a connection for code with gates. */
+/**
+ * Intercepts the getters of a transform stream's two sides. An upload is usually gated by replacing its readable side,
+ * but that would lose the length of a `FixedLengthStream`. So for code with gates, the writable side of such a stream
+ * counts as a connection, and the writes to it wait instead.
+ */
 export const noteTransform: Interceptor = (real, _, pair: TransformStream) => {
   const side = real() as object;
   const hasLength = pair instanceof FixedLengthStream;

@@ -20,7 +20,10 @@ const gated = new WeakMap<WebSocket, GatedSocket>();
 const sealed = new WeakSet<WebSocket>();
 let platform: Outlets | undefined;
 
-/** The real socket is ahead of the class in what arrives, and behind it in what leaves. So the class sees a state of its own. */
+/**
+ * Incoming events reach the real socket before the class gets them, and the class's `close` reaches it only after the
+ * commit. So the real `readyState` would be wrong for the class, which sees a state of its own.
+ */
 export class GatedSocket {
   readonly socket: WebSocket;
   readonly tags: readonly string[];
@@ -64,7 +67,8 @@ export class GatedSocket {
   }
 
   send(message: unknown): void {
-    // 0.4.0 listed only open sockets, so a class can rely on a broadcast that never throws.
+    // A class can send to all sockets of `getWebSockets()` without catching errors, because 0.4.0 listed only open
+    // ones. So a message to a socket that was listed while closing is dropped without an error.
     if (this.isListedAfterClose) return;
     if (this.hasClosed.here) throw new TypeError("Can't call WebSocket send() after close().");
     const copy = copyOf(message);

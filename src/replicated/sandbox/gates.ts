@@ -13,7 +13,7 @@ import { attachedGates, outsideRuns, presentRun } from "./late-code.ts";
 
 export type { Gates };
 
-/** A method that can't await has only this gate, and only while it runs. */
+/** A method that may not wait for the outside has only an output gate, and only while it runs. */
 export type OutputGate = Pick<Gates, "hold">;
 
 /** Call it before any code of the instance runs. */

@@ -3,8 +3,10 @@
  *
  * A request of a replicated class must not leave before the class's earlier writes are committed. So `ways-out.ts`
  * wraps the global `fetch` with `holdFetch`, for the whole isolate. A call from such a class waits at its "output
- * gate", and a call from any other code passes. A `movable` object also uses the wrapper, to learn which requests are
- * still open before it moves.
+ * gate", and a call from any other code passes. A class from `replicate()` that may wait also has an input gate,
+ * through which the response returns. `gates` stands for that pair.
+ *
+ * An ordinary Durable Object that is `movable` uses the wrapper too, to learn which requests are open before it moves.
  */
 
 import { asOfNow } from "./binding-values.ts";
@@ -17,13 +19,17 @@ import { asyncStorage } from "./late-code.ts";
 
 type Send = (...args: unknown[]) => unknown;
 
-/** Is called when a `fetch` begins, and returns what to call when its response does. */
+/**
+ * Is called when a `fetch` starts. The function that it returns is called when the response's headers have arrived, or
+ * the request has failed.
+ */
 type Watcher = () => () => void;
 
 const watchers = asyncStorage<Watcher>();
 /**
- * The signal that aborts a request if its instance is dropped. A tracer or a mock gets the class's arguments unchanged,
- * so the signal travels in the async context, in case that replacement calls the platform's `fetch`.
+ * When a node discards the instance of a class, as after losing its leadership, a signal aborts that instance's open
+ * requests. We can't add the signal to the arguments of a tracer or a mock, which must get those of the class. So it
+ * travels in the async context. If that replacement calls the platform's `fetch`, our wrapper there adds it.
  */
 const signals = asyncStorage<AbortSignal>();
 
@@ -35,11 +41,16 @@ export function watchingFetches<Result>(watcher: Watcher, work: () => Result): R
   return watchers === undefined ? work() : watchers.run(watcher, work);
 }
 
-/** Returns the interceptor for the present `fetch`. The global object inherits the platform's, so any own one is a replacement. */
+/**
+ * Returns the interceptor for the function that is the global `fetch` at this moment. The global object inherits the
+ * platform's `fetch`, so an own property of that name is a replacement, such as a tracer.
+ */
 export function holdFetch(): Interceptor {
   const isReplaced = Object.hasOwn(globalThis, "fetch");
   return (real, args) => {
-    // A method without gates is refused the global `fetch`. It gets here through one that a module has kept.
+    // `output` is defined for the code of any replicated class, and `gates` only if that class may wait. While a method
+    // that may not wait runs, the global `fetch` is replaced by a function that throws. But a module can have stored
+    // this wrapper in a variable before. Such a call arrives here, and leaves after the commit.
     const [output, gates] = [presentOutput(), presentGates()];
     const send = async (): Promise<unknown> => {
       const gated = asGiven(isReplaced ? args : [requestOf(args)], gates);
@@ -71,7 +82,10 @@ function sendWith(signal: AbortSignal, real: Send, args: readonly unknown[], isR
   return signals === undefined ? real(...args) : signals.run(signal, () => real(...args));
 }
 
-/** A replacement can have added a signal of its own. */
+/**
+ * Calls the platform's `fetch` for a tracer or a mock. The request aborts on our signal, and also on any signal that
+ * the tracer or the mock has given it.
+ */
 async function sendBeside(signal: AbortSignal, real: Send, args: readonly unknown[]): Promise<unknown> {
   const request = requestOf(args);
   return await real(new Request(request, { signal: AbortSignal.any([request.signal, signal]) }));

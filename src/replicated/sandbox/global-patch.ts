@@ -29,7 +29,7 @@ export class Loan {
     this.define(owner, name, { value, writable: true });
   }
 
-  /** For an object or a class. */
+  /** Like `lend`, for a global that is an object or a class. */
   replace(owner: object, name: string, during: unknown): void {
     let value = during;
     const get = (): unknown => {

@@ -24,8 +24,9 @@ interface Lock {
 const locks = new WeakMap<object, Lock>();
 
 /**
- * Other objects run between the end of a method and the encoding of its changes and its result, and nothing tells beforehand how much
- * memory those take. The holder waits only for code, and never for the network. No result depends on this lock.
+ * Other objects can run between the end of a method and the encoding of its changes and its result. The size of those
+ * is not known beforehand, so a lock takes the place of a memory reservation. Its holder waits only for code, and never
+ * for the network. The lock only limits memory, and no result depends on it.
  */
 export class RunLock {
   private readonly lock: Lock;

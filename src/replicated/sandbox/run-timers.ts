@@ -47,7 +47,10 @@ class InstantTimer {
   }
 }
 
-/** Schedulers such as Effect's yield this way. An error or a lost timer would leave them stuck, for all objects of the isolate. */
+/**
+ * The instant timers of one run. Schedulers such as Effect's yield with such timers. If we refused or lost one, the
+ * scheduler would stay stuck, for all objects of the isolate.
+ */
 export class RunTimers {
   private started = 0;
   private last: Promise<unknown> | undefined;

@@ -26,7 +26,10 @@ const latest = new WeakMap<object, Promise<unknown>>();
 /** For each call, the functions that start its waiting work. */
 const waiting = new WeakMap<object, Set<() => void>>();
 
-/** Work that is passed from within another is a part of it, and waits only for the earlier parts. */
+/**
+ * Runs `work` as a section of this call, after the earlier ones. A section that is requested from within another is
+ * nested in it, and waits only for the earlier sections that are nested there.
+ */
 export function inSection<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
   let outer = present?.getStore();
   while (outer !== undefined && outer.call !== call) outer = outer.outer;
@@ -54,8 +57,10 @@ export function inSection<Result>(call: object, work: () => Promise<Result>): Pr
 }
 
 /**
- * Call it when the call stands still. A library such as Effect keeps a callback open and works outside of it, so its nested
- * transaction waits for the outer one. Starts that, unless several wait: then it is unknown which of them is nested.
+ * Call it when the call makes no progress. A library such as Effect keeps the callback of a transaction open, and works
+ * outside of its async context. Its nested transaction then looks like a later one, and would wait for the outer one
+ * forever. So this starts the waiting section, and returns true. If several wait, it starts none, because it is unknown
+ * which of them is nested.
  */
 export function startNested(call: object): boolean {
   const [start, other] = waiting.get(call) ?? [];

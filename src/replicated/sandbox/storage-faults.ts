@@ -37,7 +37,10 @@ export class StorageFaults implements Sql {
     this.first = undefined;
   }
 
-  /** The outcome of the method is then that of this node alone. The error may have turned out to be a lack of rowids since. */
+  /**
+   * Throws a `StorageFailure` if a statement has failed in that way since `forget`. The error is classified again,
+   * because SQLite also reports a table without free rowids as a full disk, which `ClassSql` finds out only afterwards.
+   */
   throwIfAny(): void {
     const { first } = this;
     if (first instanceof Error && isStorageFailure(first)) throw new StorageFailure(String(first), { cause: first });

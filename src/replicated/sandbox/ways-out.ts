@@ -3,11 +3,11 @@
  * writes.
  *
  * A class runs on the leader before its writes are committed. If it could send a request or a message at once, the
- * receiver could learn of a write that is then lost. So `holdWaysOut` wraps each global and prototype by which data can
- * leave. Each row of the table has the owner, the names of its members, and their interceptor.
+ * receiver could learn of a write that is then lost. So `holdWaysOut` wraps the globals and prototypes by which data is
+ * known to leave. Each row of the table has the owner, the names of its members, and their interceptor.
  *
- * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is a list and no
- * proof: docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
+ * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is not complete:
+ * docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
  */
 
 import { mayWrite } from "../../settings/format.ts";
@@ -65,8 +65,9 @@ function waysOfWorkerd(): Way[] {
 }
 
 /**
- * Call it when the library loads, because modules keep `fetch` at their top. Call it again with the environment of each object,
- * because not every Worker can import that. Below the format 0.5 it changes nothing.
+ * Installs the wrappers. Call it when the library loads, because other modules store `fetch` in a variable when they
+ * load. Call it again with the environment of each object, because not every Worker can import its environment. Below
+ * `RAFT_FORMAT = "0.5"` it changes nothing.
  */
 export function holdWaysOut(env: object, exports: object = {}): void {
   if (!mayWrite(env, "0.5")) return;

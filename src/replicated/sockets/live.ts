@@ -274,7 +274,10 @@ export class Live {
     viewer.position = last;
   }
 
-  /** Sends what the connection has space for. In an event of its own it `isAlone`, and gets more, or it might never catch up. */
+  /**
+   * Sends the messages and answers for which the connection has space. `isAlone` is true in an event that serves only
+   * this connection. It then gets more messages at once, because otherwise it might never catch up.
+   */
   private proceed(viewer: Viewer, isAlone = false): void {
     if (this.waiting.has(viewer) || !this.viewers.has(viewer)) return;
     if (viewer.position < this.last) this.sendMessages(viewer, isAlone);

@@ -76,7 +76,8 @@ export class Messages {
   }
 
   add(topic: string, event: MessageEvent, body: string, { timeMs }: SendingTime): void {
-    // The statement counts, and not the leader: after a forced recovery the numbers have changed when it is repeated.
+    // The statement computes the number itself. A number from the leader could be outdated when the statement is
+    // repeated, because a forced recovery renumbers the messages.
     this.sql.exec(
       "INSERT INTO replicated_messages SELECT ifnull(max(number), 0) + 1, ?, ?, ?, ? FROM replicated_messages",
       timeMs,

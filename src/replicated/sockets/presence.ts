@@ -1,10 +1,10 @@
 /**
  * Tracks the clients that are connected to each node of an object.
  *
- * A client's WebSocket ends at the nearest node, but a method on the leader should be able to list all clients of a
- * topic. So each node proposes the changes of its connections as an `Attendance` (`PresenceReporter`), and `apply`
- * stores them in a replicated table. It also sends the topic a message that they have joined or left. A node that
- * crashes reports nothing, so its connections expire unless it keeps reporting.
+ * A client's WebSocket ends at the nearest node, but a method on the leader should be able to list the clients of a
+ * topic that were connected with `present`. So each node proposes the changes of those connections as an `Attendance`
+ * (`PresenceReporter`), and `apply` stores them in a replicated table. It also sends the topic a message that they have
+ * joined or left. A node that crashes reports nothing, so its connections expire unless it keeps reporting.
  */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";

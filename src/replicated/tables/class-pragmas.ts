@@ -171,8 +171,10 @@ export class ClassPragmas {
   }
 
   /**
-   * Returns what keeps a write from running the actions that the class has switched off; null if it needs nothing. A wrapped class
-   * skips them. No trigger can skip only the actions on a table that the statement itself writes, so there they end the statement.
+   * With `foreign_keys = OFF`, a write must not run the actions of foreign keys. Returns the frame of triggers that
+   * prevents that, or null if the write needs none. For a wrapped class, the triggers skip the actions. But on a table
+   * that the statement itself writes, a trigger can't skip the actions alone. There, and for other classes, the
+   * triggers abort the statement.
    */
   frameOfWrite(statement: Statement, schema: WatchedSchema): Frame | null {
     if (this.hasForeignKeys) return null;

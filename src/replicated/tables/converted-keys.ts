@@ -11,7 +11,10 @@ import { affinityOf } from "../../sql/exact.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 
-/** Names are as SQLite compares them. A position in the primary key counts from 1. */
+/**
+ * The facts about one table that show whether keys can be converted. Names are case-folded, as SQLite compares them. A
+ * position in the primary key counts from 1.
+ */
 export interface KeyTypes {
   /** The indexed numeric columns of its foreign keys. `to` is a name or a position. */
   readonly references: readonly { readonly from: string; readonly parent: string; readonly to: string | number }[];

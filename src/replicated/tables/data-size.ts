@@ -17,9 +17,12 @@ const pageBytes = 4096;
 const cellBytes = 6;
 /** In an index, a longer row keeps only a part in its page, and the rest takes whole pages (SQLite's file format, section 1.6). */
 const indexCell = { minBytes: 489, maxBytes: 1002 };
-/** Up to so many rows are measured each time. */
+/** A database with at most this many rows is measured at each use. */
 const fewRows = 1000;
-/** More rows are measured again when this share of them or of their bytes may have changed. So a loop that trims takes linear time. */
+/**
+ * A larger database is measured again only when this fraction of its rows or its bytes may have changed. So a loop that
+ * deletes rows until `databaseSize` is small enough takes linear time.
+ */
 const tolerance = 1 / 100;
 
 type Tree = { readonly columns: readonly string[]; readonly isIndex: boolean };

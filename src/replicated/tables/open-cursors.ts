@@ -91,9 +91,10 @@ export class OpenCursors {
   }
 
   /**
-   * After any definition in the platform's transaction, SQLite aborts all cursors when the class undoes one of its own. The node
-   * makes such definitions, as when it first leads, and the outcome of a call must not depend on that. The check consumes rows,
-   * so call it only when the code has ended.
+   * Returns whether a rollback has aborted the cursors of the class. Once the platform's transaction has had a
+   * `CREATE`, `ALTER` or `DROP`, SQLite aborts all cursors when the class undoes a transaction of its own. The node
+   * runs such statements too, as when it first leads, and the outcome of a call must not depend on that. So the caller
+   * then runs the call again. The check consumes rows, so call it only when the code has ended.
    */
   areAborted(): boolean {
     if (!this.hasUndoneAfterRead) return false;

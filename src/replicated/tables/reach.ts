@@ -2,10 +2,10 @@
  * Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more.
  *
  * One `DELETE` can run triggers, whose statements run further triggers and the "actions" of foreign keys, such as
- * `ON DELETE CASCADE`. `RowCapture` must know beforehand which tables may change, to watch those. `repeatable.ts` must
- * know whether the statement could do something else on another node. SQLite tells neither, so these functions follow
- * the names in the statement through the schema. A "parent" is a table that a foreign key refers to, and a "search" is
- * a full-text index.
+ * `ON DELETE CASCADE`. During a migration, `RowCapture` watches only the tables that a statement may change, and must
+ * know them beforehand. `repeatable.ts` must know whether the statement could do something else on another node. SQLite
+ * tells neither, so these functions follow the names in the statement through the schema. A "parent" is a table that a
+ * foreign key refers to, and a "search" is a full-text index.
  */
 
 import { shadowEnds } from "../../sql/definitions.ts";
@@ -110,8 +110,9 @@ export function writtenTables(statement: Statement, schema: WatchedSchema): read
 }
 
 /**
- * Whether a table may compute something from a value of the statement that it would not compute from the stored row. SQLite does
- * not store that a text is JSON, and a column without a type stores a whole real from a generated column as an integer.
+ * Whether a check, an index or a generated column could get another input from this statement than from the stored row.
+ * A node that receives only the row would then compute something else. There are two causes. SQLite does not store that
+ * a text is JSON. And if a whole real comes from a generated column, a column without a type stores it as an integer.
  */
 export function mayPassUnstored(statement: Statement, schema: WatchedSchema): boolean {
   const { entries, tables } = schema;

@@ -1,19 +1,21 @@
 /**
  * A cursor that reads the rows of a statement ahead, because SQLite can't end a transaction while some are unread.
  *
- * The platform's cursors read their rows on demand. A class can leave one unfinished, as with `INSERT … RETURNING`
- * whose result it ignores, but the library has to undo the call's transaction afterwards. So `ClassSql` gives the class
- * this cursor wherever the statement has to end early. It keeps the rows in memory, within limits.
+ * The leader runs a user's method in a transaction, records its changes for the log, and then undoes it, because the
+ * entry may never commit. But the platform's cursors read their rows on demand, and a method can leave one unfinished,
+ * as with an `INSERT … RETURNING` whose result it ignores. So `ClassSql` gives the class this cursor wherever the
+ * statement has to end early. It keeps the rows in memory, within limits.
  *
- * A call that catches an error of `transactionSync` while it reads a cursor can run twice. Like a migration, the second
- * run reads each statement's rows at once, up to 16 MB. It misses later changes of those rows, and a longer cursor
- * throws.
+ * Queries read ahead too where a `DROP` or a rollback could abort their cursors, as in a migration. A call whose cursor
+ * a failed `transactionSync` has aborted runs again in that way. Such a query buffers up to 16 MB, and less while
+ * earlier ones are unfinished (`OpenCursors`). It misses later changes of the buffered rows. If its cursor is aborted,
+ * reading beyond those rows throws an error.
  */
 
 import type { SqlRow, SqlValue } from "../../state-machine.ts";
 import { openIterator } from "./open-iterator.ts";
 
-/** What a value takes beside its text or bytes. */
+/** The memory that is counted for each buffered value, in addition to its text or bytes. */
 const slotBytes = 48;
 /**
  * The most bytes that all cursors of one call keep in memory together. Beyond it, a new cursor may still keep
@@ -22,7 +24,7 @@ const slotBytes = 48;
 const maxUnreadBytes = 32_000_000;
 const minBytes = 64_000;
 
-/** The rows that the cursors of a call have and the class has not taken. */
+/** Counts the memory of the rows that all cursors of one call have buffered, and that the class has not read yet. */
 export interface UnreadRows {
   bytes: number;
 }
@@ -73,7 +75,7 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     this.rowsWritten = cursor.rowsWritten;
   }
 
-  /** Does nothing while rows that it has read before are left. */
+  /** Buffers further rows. Does nothing while the class has not taken all buffered ones. */
   readAhead(maxBytes?: number): void {
     if (this.rows.length > 0) return;
     const { unread } = this;

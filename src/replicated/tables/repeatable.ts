@@ -25,7 +25,10 @@ export interface Written {
   readonly before: Written | null;
 }
 
-/** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
+/**
+ * A statement without effect that precedes the class's own statements in a record. SQLite's plan for a statement
+ * depends on the triggers of its tables. So a node that meets this mark creates the triggers that the leader has.
+ */
 export const statementsMark = "SELECT 'raft_statements'";
 
 /** How many checked texts are cached. A loop repeats a few of them many times. */
@@ -89,7 +92,10 @@ function mayReadSearch(statement: Statement, schema: WatchedSchema): boolean {
   return readsSearch([...statement.tokens, ...triggers.flatMap(({ sql }) => tokensOf(sql))], schema);
 }
 
-/** `withoutClock` rewrites expressions, by whose text SQLite finds an index or names a column. */
+/**
+ * Whether `withoutClock` could change what the statement does. It rewrites calls such as `date(x)`, but SQLite chooses
+ * an index on an expression, and names a column of a result, by the expression's text.
+ */
 function dependsOnWording({ tokens }: Statement, { tables }: WatchedSchema): boolean {
   if (!hasDates(tokens)) return false;
   const namesCall = tokens.some(({ kind, value }) => kind === "quoted" && value.includes("("));

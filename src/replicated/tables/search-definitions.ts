@@ -27,7 +27,10 @@ export interface DefinitionHost {
   readonly sql: Sql;
   /** Runs a definition as it is, and records it. */
   readonly define: (text: string) => void;
-  /** A leader of 0.4.0 does not redirect writes, and would lose them. So `RAFT_FORMAT` must allow such a table. */
+  /**
+   * Whether `RAFT_FORMAT` allows a search with a rows table. A leader of 0.4.0 would not redirect the writes to that
+   * table, and would lose them.
+   */
   readonly mayCreate: boolean;
 }
 

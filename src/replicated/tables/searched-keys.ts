@@ -32,8 +32,9 @@ export function keysTo(sql: Sql, table: string, schema: WatchedSchema): readonly
 }
 
 /**
- * The keys to these parents, without those of other tables that are empty. None if an index would convert the keys of a table that
- * changes.
+ * Returns the foreign keys that refer to these parents, and that need a temporary index. It leaves out the keys of a
+ * child table that is empty and does not change. It returns none if an index would make SQLite convert the keys of a
+ * changing table (`converted-keys.ts`).
  */
 export function keysToIndex(
   sql: Sql,

@@ -73,7 +73,10 @@ export function requireCopies(
   rehearsed.set(definitions, true);
 }
 
-/** Call it after each definition. Every node repeats that, and the writes that follow, even if the table is dropped again. */
+/**
+ * Call it after each `CREATE` or `ALTER` of the class. A check at the end of the call would miss a table that is
+ * dropped again. But every node repeats that table's definition, and the writes to it.
+ */
 export function requireSameTable(sql: Sql, statement: Statement): void {
   const table = tableAfter("create", statement) ?? tableAfter("alter", statement);
   const entry = table === undefined ? undefined : readSchema(sql, table).find(({ type }) => type === "table");
@@ -84,7 +87,10 @@ export function requireSameTable(sql: Sql, statement: Statement): void {
   if (createsFromSelect(statement)) refuseDrawnNames(shape);
 }
 
-/** SQLite names the further columns `id` of a result `id:1` to `id:4`, and the rest with random numbers. */
+/**
+ * If the result of `CREATE TABLE … AS` has several columns `id`, SQLite names the further ones `id:1` to `id:4`. After
+ * that it uses random numbers, which would differ on each node.
+ */
 function refuseDrawnNames({ name, columns }: TableShape): void {
   const names = columns.map(folded);
   const repeated = names

@@ -1,10 +1,10 @@
 /**
  * Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows.
  *
- * Only the leader runs a user's method, and the log carries the rows that it has changed. To find those, `RowCapture`
- * "watches" each table of the class: it adds triggers that "note" the key of every changed row in a side table. Which
- * triggers a table needs, and whether a write could end differently on another node, depends on its indexes, defaults
- * and foreign keys. `readWatchedSchema` collects those facts, and `triggersOn` builds the triggers.
+ * Only the leader runs a method that writes, and the log carries the rows that it has changed. To find those,
+ * `RowCapture` "watches" each table of the class: it adds triggers that "note" the key of every changed row in a side
+ * table. Which triggers a table needs, and whether a write could end differently on another node, depends on its
+ * indexes, defaults and foreign keys. `readWatchedSchema` collects those facts, and `triggersOn` builds the triggers.
  *
  * `REPLACE` deletes the rows in its way without running triggers, so we look those up beforehand. Where that is
  * impossible, each `REPLACE` reads all keys of the table instead. That happens in these cases:
@@ -53,12 +53,15 @@ export interface WatchedTable extends TableShape {
    */
   readonly tellsJson: boolean;
   /**
-   * Whether one of them uses a column without a type. It can then tell 1.0 from 1, although such a column can store the
-   * first as the second (`mayPassUnstored`).
+   * Whether a check, a generated column or an index uses a column without a type. It can then tell 1.0 from 1, although
+   * such a column can store the first as the second (`mayPassUnstored`).
    */
   readonly tellsReals: boolean;
   readonly hasJsonDefault: boolean;
-  /** Whether a unique index is partial, or has an expression. Only there do `conflicts` depend on how the library reads SQL. */
+  /**
+   * Whether a unique index is partial, or has an expression. Only then does the library have to interpret the index's
+   * SQL, in order to build the conditions that find conflicting rows (`conflicts`).
+   */
   readonly hasComputedKey: boolean;
   /** Whether the action of one of its foreign keys is `SET DEFAULT`. */
   readonly setsDefault: boolean;
@@ -87,7 +90,10 @@ export interface WatchedSchema {
   readonly counting: readonly string[];
   /** The full-text indexes. */
   readonly searches: readonly string[];
-  /** Those that the class has created as tables with their own rows, as SQLite compares names. */
+  /**
+   * The full-text indexes that the class has created as FTS5 tables with their own rows (`search-rows.ts`). The names
+   * are case-folded, as SQLite compares them.
+   */
   readonly writtenSearches: readonly string[];
 }
 

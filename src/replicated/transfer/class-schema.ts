@@ -1,4 +1,8 @@
-/** Reads the definitions that travel with the rows of a move or an export, because a wrapped class has no hook that creates them. */
+/**
+ * Reads the `CREATE` statements that travel with the rows of a move or an export.
+ *
+ * A "wrapped" class, one from `replicate()`, has no hook that creates its tables. So it takes those of the source.
+ */
 
 import { isVirtual, machineTables } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
@@ -6,7 +10,7 @@ import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 
-/** Returns them in an order in which they can run. */
+/** Returns the definitions of the class's tables, indexes, views and triggers, in an order in which they can run. */
 export function classSchema(sql: Sql): readonly SchemaEntry[] {
   const ordinary = machineTables(sql);
   const entries = readSchema(sql).filter(({ name, tbl_name: table }) => !isOwnName(name) && !isOwnName(table));
@@ -17,7 +21,10 @@ export function classSchema(sql: Sql): readonly SchemaEntry[] {
   ];
 }
 
-/** An export has them on the pages of the values, whose table every wrapped object has. */
+/**
+ * Returns the definitions for a page of this table. An export has them on the pages of the table for `storage.put`,
+ * because every wrapped object has that table.
+ */
 export function exportedSchema(sql: Sql, table: string): { readonly schema?: readonly SchemaEntry[] } {
   return table === valuesTable ? { schema: classSchema(sql) } : {};
 }

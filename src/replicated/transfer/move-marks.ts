@@ -67,8 +67,9 @@ export function sourcesIn(sql: Sql): readonly string[] {
 }
 
 /**
- * Whether `moveTables` can have moved this plain object here. 0.2.0 names no source, and leaves only the number of its copy. A restore
- * and an interrupted move leave one too, but they count their steps.
+ * Whether `moveTables` can have moved this plain object here. A move by 0.2.0 has stored no source, only the number of
+ * its copy. A restore and an interrupted move store such a number too, but they also store a count of their steps, by
+ * which we tell them apart.
  */
 export function hasReceived(sql: Sql, parts: Sql, source: string): boolean {
   const sources = sourcesIn(sql);
@@ -91,7 +92,11 @@ export function requireHold(sql: Sql, { clusterMs }: Clock): void {
   throw new Error("The move has stalled, and the replicated object has stopped waiting for it. Retry the move.");
 }
 
-/** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */
+/**
+ * Throws an error if this attempt conflicts with an earlier one, or with another source. That includes a table that the
+ * plain object has dropped since an earlier attempt copied it. We can't just empty that table, because the replicated
+ * class can depend on rows that its own setup has inserted there.
+ */
 export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   const copiedBy = (id: string): readonly string[] => marksAfter(sql, `copied ${id} `);
   const others = sourcesIn(sql).filter((id) => id !== source);

@@ -204,7 +204,10 @@ function guardTransactions(storage: DurableObjectStorage): void {
     });
 }
 
-/** Without the mark, writes would go to the plain object again. So `deleteAll` leaves it, in an instance that has seen it. */
+/**
+ * Wraps `deleteAll` so that it keeps the mark, without which the plain object would take writes again. The wrapper
+ * lasts until the object restarts.
+ */
 function keepMark(storage: DurableObjectStorage): void {
   if (erasures.has(storage)) return;
   erasures.set(storage, 0);

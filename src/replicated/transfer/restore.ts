@@ -39,8 +39,8 @@ const libraryTables = [
 ];
 
 /**
- * Reads the export three times: to check its bytes, to let the object try every row, and only then to replace the rows. Neither
- * the Worker nor a large object has room for a copy.
+ * Reads the export three times: to check its bytes, to let the object try every row, and only then to replace the rows.
+ * Neither the Worker nor a large object has the space for a second copy.
  *
  * @param save runs before the rows are replaced. From its start the object takes no writes
  */

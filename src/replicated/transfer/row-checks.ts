@@ -35,7 +35,11 @@ export interface Range {
   readonly upTo: Row | null;
 }
 
-/** The log has the rows as they were sent. So every node must store just those, and find them in the same order. */
+/**
+ * Throws an error unless the table has the source's column types, and the defaults of its other columns are the same on
+ * every node. The log has the rows as they were sent, so every node must store just those values, and find them in the
+ * same order.
+ */
 export function requireSameValues(
   sql: Sql,
   page: SourceColumns,
@@ -142,7 +146,10 @@ export function tooLarge({ name }: WatchedTable, cause: unknown): Error {
   return new Error(`A row of ${name} is too large to be copied to other nodes. Shorten it in the source.`, { cause });
 }
 
-/** Such a table is not emptied, because the class can depend on rows that it has seeded there. */
+/**
+ * Throws an error if a table that the export lacks has rows. A restore does not empty such a table, because the class
+ * can depend on rows that its own setup has inserted there.
+ */
 export function refuseRemainingRows(sql: Sql, tables: readonly WatchedTable[], exported: readonly string[]): void {
   const hasRows = (name: string): boolean => sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0;
   const found = tables.find(({ name }) => !exported.includes(name) && hasRows(name));

@@ -2,9 +2,9 @@
  * Tries whether a snapshot can copy the tables of a class.
  *
  * A class can create tables that work on its present nodes, but that a snapshot can't read or install. That would show
- * only when a new or lagging node needs one, and can't catch up. So after a change of the tables, the leader runs a
- * whole snapshot against its own database, in a transaction that it undoes (`requireCopies`). If that fails, so does
- * the change.
+ * only when a new or lagging node needs one, and can't catch up. So after a change to a schema that its isolate has not
+ * tried yet, the leader sends itself a snapshot of the definitions and the first rows, in a transaction that it undoes
+ * (`requireCopies`). If that fails, so does the change.
  */
 
 import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
@@ -30,7 +30,7 @@ export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
     snapshot,
     tables.map(({ name }) => name),
   );
-  // That has left out the empty tables.
+  // `openCut` has left out the empty tables, so they are tried here.
   for (const table of tables) {
     if (sql.exec(`SELECT 1 FROM ${quoted(table.name)} LIMIT 1`).toArray().length > 0) continue;
     const cut = new TableCut(sql, table);

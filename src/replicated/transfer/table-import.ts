@@ -93,7 +93,10 @@ export interface TablePage extends SourceColumns {
   readonly exact?: Uint8Array;
   /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
   readonly sequence?: string | null;
-  /** How many parts, which were sent before, come in front of `exact`. */
+  /**
+   * A page that is too large for one call is sent as `PagePart`s first. This is their number, and `exact` then has only
+   * the bytes after them.
+   */
   readonly parts?: number;
   /** The version that the tables must have. A restore has it, and empties all tables before it sends rows. */
   readonly version?: number;
@@ -220,8 +223,10 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
 }
 
 /**
+ * Returns false if the page is not complete, and has to be sent again.
+ *
  * @param goesOn gets the size of the rows that were just deleted
- * @param freeBytes missing if the page would have no more room in the next call
+ * @param freeBytes missing for the first page of a call, which would have no more space in the next call
  */
 function importPage(
   host: ImportHost,

@@ -24,7 +24,10 @@ export class BetweenSegments {
     this.wake();
   }
 
-  /** The loop keeps the async context of the object's start. That of the class would pass through the node into other calls. */
+  /**
+   * Runs the queued work from one loop, which has the async context of the object's start. If the work ran in the
+   * context of the class's code that has queued it, the node would pass that context on to other calls.
+   */
   private async serve(isFree: () => boolean, nextEvent: () => Promise<void>): Promise<never> {
     for (;;) {
       while (this.waiting.length === 0 || !isFree()) await new Promise<void>((resolve) => void (this.wake = resolve));

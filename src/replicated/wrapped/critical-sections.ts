@@ -65,7 +65,10 @@ export type OpenTransaction = Pick<Transaction, "ending" | "refusal" | "end">;
 class Transaction extends Section {
   /** Set if it has outlasted its segment. Its code can then neither use the storage nor call anything. */
   refusal: Error | null = null;
-  /** What has come first, if the callback no longer needs the transaction. */
+  /**
+   * How the transaction has ended: by the callback's return, its error or `rollback()`, whichever came first. Null
+   * while it is open.
+   */
   ending: "returned" | "threw" | "rollback" | null = null;
   /** Whether it has writes to undo. */
   isUndone = false;

@@ -28,8 +28,9 @@ const manyUses = 32;
 /** The most writes that are queued, because their arguments stay in memory. */
 const maxQueued = 10_000;
 /**
- * How many changes a segment may repeat. A loop of SQL that both reads and writes gets to `own` after about 450 rounds, whatever the load.
- * `all` includes the changes of other segments, and takes longer than an election.
+ * How many changes a lazy segment may repeat before it fails. `own` counts only the segment's own changes, so it does
+ * not depend on the load: a loop of SQL that both reads and writes reaches it after about 450 rounds. `all` also counts
+ * the changes of other segments. To repeat that many takes longer than an election.
  */
 const maxRepeated = { own: 200_000, all: 1_000_000 };
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";

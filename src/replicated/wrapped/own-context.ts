@@ -1,8 +1,10 @@
 /**
  * Gives each instance of a wrapped class a `ctx` of its own.
  *
- * The runtime calls some callbacks without an async context, such as the listeners of a signal. Only the `ctx` through which such
- * code reaches the object shows which instance it belongs to. As in a plain object, that of an ended instance no longer works.
+ * A node can construct a class from `replicate()` many times, and usually tells by the async context which instance the
+ * running code belongs to. But the runtime calls some callbacks without one, such as the listeners of a signal. Only
+ * the `ctx` that such code uses then shows its instance. As in an ordinary Durable Object, the `ctx` of an instance
+ * that has ended no longer works.
  */
 
 import { type InContext, presentRun, runAs } from "../sandbox/late-code.ts";

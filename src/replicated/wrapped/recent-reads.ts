@@ -10,13 +10,16 @@
 import { encodeResult } from "../codec/call-codec.ts";
 import { interrupted } from "../codec/claim.ts";
 
-/** For each pool of the isolate. Beyond it the oldest results go, and a repetition of their calls fails. */
+/** The limit of each pool. Beyond it the oldest results are deleted, and a repetition of their calls fails. */
 const maxBytes = 4 * 1024 * 1024;
 /** A few long results must not push out all the others, so they have a pool of their own. */
 const maxShortBytes = 64 * 1024;
-/** What a result takes beside its bytes. */
+/** The memory that is counted for each result, in addition to its bytes. */
 const entryBytes = 256;
-/** The isolate knows at least so many of its latest calls, whatever their results, and at most twice as many. */
+/**
+ * The isolate remembers the ids of at least this many of its latest calls, and at most twice as many. So it recognizes
+ * a repetition even after the result has been deleted.
+ */
 const minCalls = 16_384;
 
 const newPool = () => ({ results: new Map<string, Uint8Array>(), bytes: 0 });
@@ -24,7 +27,10 @@ const [short, long, created] = [newPool(), newPool(), { instances: 0 }];
 let [calls, olderCalls] = [new Set<string>(), new Set<string>()];
 
 export class RecentReads {
-  /** A result of an earlier instance may come from a deposed leader, and so was never valid. */
+  /**
+   * Keeps the calls of each instance apart. An earlier instance may have computed its results on a deposed leader, so
+   * they may never have been valid.
+   */
   private readonly prefix = `${(created.instances += 1)} `;
 
   find(call: string): Uint8Array | undefined {

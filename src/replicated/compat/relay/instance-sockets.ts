@@ -155,7 +155,8 @@ export class InstanceSockets {
 
   private send({ id, readyState, hasEnded, isListedAfterClose }: Accepted, message: unknown): void {
     this.calls.require("send() of a WebSocket");
-    // 0.4.0 listed only open sockets, so a class can rely on a broadcast that never throws.
+    // A class can send to all sockets of `getWebSockets()` without catching errors, because 0.4.0 listed only open
+    // ones. So a message to a socket that was listed while closing is dropped without an error.
     if ((hasEnded === true || isListedAfterClose === true) && this.byId.has(id)) return;
     if (readyState !== open) throw new TypeError("Can't call WebSocket send() after close().");
     const [last, to] = this.outbox.at(-1) ?? [{}, [] as string[]];

@@ -47,7 +47,10 @@ const maxRowLength = 256 * 1024;
 
 const sockets = "replicated_presence WHERE topic = 'socket'";
 
-/** Takes the place of `PresentConnections`, and uses its tables. Until a node claims a socket, its id stands for the node. */
+/**
+ * Uses the tables of `PresentConnections`, which a wrapped class does not need. Until a node claims a socket, the
+ * column `node` has the socket's own id.
+ */
 export class SocketRows implements Part {
   readonly messages: Messages;
   private readonly sql: Sql;
@@ -144,9 +147,12 @@ export class SocketRows implements Part {
   }
 
   /**
-   * Removes sockets that neither their clients nor the class have closed. A plain object loses such sockets only in a restart, which
-   * runs no handler: a class that cleans up after its last client would erase its data. An instance that has met one of them ends too,
-   * because its fields can hold it. Any other stays: after a deploy it can already be serving the clients that have returned.
+   * Removes sockets that neither their clients nor the class have closed. A plain object loses such sockets only in a
+   * restart, which runs no handler. We run none either, because a class that cleans up after its last client would
+   * erase its data.
+   *
+   * If the instance has met one of these sockets, it is dropped, because its fields can refer to that socket. Otherwise
+   * it stays: after a deploy it can already be serving the clients that have returned.
    */
   forget(ids: readonly string[], context: CommandContext): void {
     if (ids.length === 0) return;
