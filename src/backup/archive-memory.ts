@@ -11,10 +11,15 @@ import { ApiError } from "../cluster/base/errors.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { isolate, withShare } from "../support/memory.ts";
 
-/** An object of the bucket that is being expanded or compressed, and the keys of one call to the leader. */
+/**
+ * The memory for one R2 object that is being decompressed or compressed, and for the keys of one call to the leader.
+ */
 const bufferBytes = 6 * 1024 * 1024;
 
-/** Waits for the memory of the changed keys, in place of the former amount. Throws `too_large` if no isolate can hold them. */
+/**
+ * Waits until `bytes` are reserved for the changed keys, in place of the amount of the previous call. Throws
+ * `too_large` if that is more than the whole budget of an isolate.
+ */
 export type ReserveChanges = (bytes: number) => Promise<void>;
 
 /** Runs `work` with memory for its buffers. Throws `overloaded` if a wait takes too long. */

@@ -82,7 +82,7 @@ export interface Restored {
    * the source's (`restore/succession.ts`). Missing in the record of 0.2.0.
    */
   readonly raisedTo?: number;
-  /** Whether its target is known to have reached it. */
+  /** Whether the target is known to have reached `raisedTo`. */
   readonly isRaised: boolean;
   /** The number of the backup's objects whose keys have been written to the target. */
   readonly parts: number;
@@ -225,7 +225,7 @@ export class Archive {
     if (missing !== null) throw lost(this.partName(backup.id, missing));
   }
 
-  /** Also those of other groups that have had the name. */
+  /** Like `list`, but includes the backups of all groups that have had this name. */
   async listAll(): Promise<readonly Backup[]> {
     const backups = new Map<string, Backup>();
     const otherGroups = new Map<string, string | undefined>();
@@ -454,7 +454,7 @@ export class Archive {
       // An attempt that has reported an error may have stored it.
       const isEqual = Object.entries(customMetadata).every(([field, text]) => object.customMetadata?.[field] === text);
       if (isEqual && object.size === bytes.length) return;
-      // Such an object would block all further backups.
+      // An object without metadata, or one of another group, would block all further backups if it kept the name.
       const isUnusable = lacksMetadata(object) || this.isOfOtherGroup(object);
       if (isUnusable && (await putIf({ etagMatches: object.etag }))) return;
     }
@@ -465,7 +465,10 @@ export class Archive {
     return callBucket(() => this.bucket.put(name, value, options), bucketAttempts.large);
   }
 
-  /** Returns false if a lock keeps one. It stays until a later backup finds it unlocked. */
+  /**
+   * Returns false if a bucket lock protects one of the objects. That object stays until a later backup finds it
+   * unlocked.
+   */
   private async deleteAll(objects: readonly Listed[]): Promise<boolean> {
     const names = objects.map(({ key }) => key);
     if (!(await deleteUnlocked(this.bucket, names))) return false;
@@ -496,7 +499,9 @@ function lacksMetadata({ key, customMetadata }: Listed): boolean {
   return key.endsWith(".gz") && customMetadata?.["time"] === undefined;
 }
 
-/** An epoch is the second at which the group was created. */
+/**
+ * An epoch is the second at which the group was created. If a backup has recorded none, its own time is used instead.
+ */
 function epochOfBackup(epoch: number | null, timeMs: number): number {
   return epoch ?? timeMs / 1000;
 }
@@ -511,7 +516,10 @@ export function damaged(name: string): ApiError {
   return new ApiError("invalid_body", `The object ${name} of the backup is damaged. ${advice}`);
 }
 
-/** The readers of an object report its faults as those of a request's body. */
+/**
+ * Rewords an error from reading an object. The decoders also serve imports, so they report damage as an invalid request
+ * body.
+ */
 function aboutObject(name: string, error: unknown): unknown {
   if (!(error instanceof ApiError) || error.code !== "invalid_body") return error;
   // The connection to the bucket broke, so the object may be intact.

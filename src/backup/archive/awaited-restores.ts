@@ -17,13 +17,16 @@ import type { Archive } from "./archive.ts";
 import { lastOf } from "./backup.ts";
 import { openArchive } from "./open-archive.ts";
 
-/** An invocation has six connections. */
+/** How many groups are checked at once. An invocation of a Worker has six connections. */
 const maxLanes = 6;
 const checkTimeoutMs = 5000;
 
 /**
- * Returns the note for a group that was never written but has backups of a lost one, as in a new deployment, and otherwise null.
- * The empty state of such a group must neither become the newest one, nor make those backups expire.
+ * Returns a note if the group was never written, but the bucket has backups of a lost group with its name, as in a new
+ * deployment. Otherwise returns null.
+ *
+ * The cron trigger must not back up such a group. Its empty state would become the newest backup, and the backups with
+ * the keys would expire.
  */
 export async function awaitedRestore(group: string, archive: Archive, revision: number): Promise<BackupOutcome | null> {
   if (revision > 1) return null;

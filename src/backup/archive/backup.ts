@@ -1,14 +1,13 @@
 /**
  * Describes a backup, and stores that description in the metadata of its objects.
  *
- * A backup is a full copy of a group's keys at one revision. Each later run of the cron trigger adds an object with the
- * changes since the last run, and one with the renewals of leases. So one backup can restore any revision from its copy
- * to its last change. `Archive` rebuilds these descriptions from a listing of the bucket, with the `read…` functions
- * here.
+ * A backup is a full copy of a group's keys at one revision. Later runs of the cron trigger add objects with the
+ * changes of keys and the renewals of leases since the last run, if there are any. So one backup can restore any
+ * revision from its copy to its last change. `Archive` rebuilds these descriptions from a listing of the bucket, with
+ * the `read…` functions here.
  *
  * Two clocks are involved. `timeMs` is on the wall clock. Leases and the times of changes use the group's cluster time,
- * which stops while the group has no leader. Each object therefore records `lagMs`, how far the cluster time was
- * behind.
+ * which stops while the group has no leader. The objects therefore record `lagMs`, how far the cluster time was behind.
  */
 
 import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
@@ -66,7 +65,7 @@ export interface Renewals {
   readonly name: string;
   readonly fromMs: number;
   readonly toMs: number;
-  /** The state of the group for which they were recorded. */
+  /** The revision and the time of the group when the renewals were recorded. */
   readonly revision: number;
   readonly timeMs: number;
   /** See `Backup.lagMs`. */

@@ -38,8 +38,9 @@ export async function newCopy(
 }
 
 /**
- * Completes a copy, and returns it. Each part is stored at once: if the platform ends this call, the next one resumes after
- * the last part. Throws an `ApiError` with the code `compacted` if its revision can no longer be read.
+ * Completes a copy, and returns it. Each part is stored as soon as it is full, so if the platform ends this call, the
+ * next call resumes after the last part. Throws an `ApiError` with the code `compacted` if the copy's revision can no
+ * longer be read.
  */
 export async function completeCopy(
   cluster: ClusterClient,

@@ -9,12 +9,15 @@
 import { type Env, nodesOf } from "../../env.ts";
 import { type Backup, lastOf } from "./backup.ts";
 
-/** Each Worker has a namespace of its own, whose ids differ from all others. Null for an emulated namespace. */
+/**
+ * Identifies this deployment by an id from its namespace of Durable Objects. Each Worker has a namespace of its own,
+ * whose ids differ from those of all others. Returns null for an emulated namespace.
+ */
 export function deploymentOf(env: Env): string | null {
   return (nodesOf(env) as Partial<DurableObjectNamespace>).idFromName?.("deployment").toString() ?? null;
 }
 
-/** False if that is unknown. */
+/** Returns false if the deployment of the backup or of this Worker is unknown. */
 export function isOfOtherDeployment({ deployment }: Backup, env: Env): boolean {
   return deployment !== null && deployment !== (deploymentOf(env) ?? deployment);
 }
@@ -26,8 +29,9 @@ export function isOfRival(backup: Backup, all: readonly Backup[], env: Env): boo
 }
 
 /**
- * A copy of the Worker under another name keeps the bucket, so its backups lie between those of this deployment. Returns the
- * history of this one, without the deployments whose first backup came after its own. Earlier ones may be its predecessors.
+ * Returns the backups that make up this deployment's history. A copy of the Worker under another name uses the same
+ * bucket, so its backups lie between those of this deployment. This leaves out the deployments whose first backup came
+ * after this one's first. Earlier deployments stay, because they may be predecessors.
  *
  * @param backups the newest first
  */

@@ -18,9 +18,10 @@ import { systemGroup } from "../../env.ts";
 import { Archive, type Owner } from "./archive.ts";
 
 /**
- * Throws for a caller that may not use the backups, which have all keys of their group.
+ * Opens the group's archive for the caller of a request. Backups contain all keys of their group, so this throws unless
+ * the caller is an admin with access to all of them.
  *
- * @param isFormer whether to open those of the deleted groups that had its name before
+ * @param isFormer whether to open the backups of the deleted groups that had this name before
  */
 export async function permittedArchive(cluster: ClusterClient, target: Target, isFormer = false): Promise<Archive> {
   const { env, group } = target;
@@ -33,7 +34,8 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   if (env.RAFT_BACKUPS === undefined) {
     throw new ApiError("misconfigured", "The Worker's configuration has no bucket with the binding RAFT_BACKUPS.");
   }
-  // If the predecessor is unknown, no backup counts as one of it.
+  // If the epoch of the last deleted group is unknown, the current epoch stands in for it. No backup is then taken for
+  // one of that last deleted group.
   const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
   if (!isCertain && !mayUseFormer) {
     const message =

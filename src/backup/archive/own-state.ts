@@ -27,8 +27,8 @@ import { readAppliedMs } from "./renewals.ts";
 const noBytes = new Uint8Array(0);
 
 /**
- * Whether the last state of a backup is one of this group's history. Another group has the same revisions, and its changes
- * would make a state that never existed. Null if that is unknown, because the history or the bucket has lost the state.
+ * Whether the last state of a backup is part of this group's history. Returns null if that is unknown, because the
+ * history or the bucket has lost the state.
  */
 export async function hasLastState(
   cluster: ClusterClient,
@@ -48,7 +48,10 @@ export async function hasLastState(
   return await hasSum(archive, backup, own, target);
 }
 
-/** Whether a backup is known to be of another history, even if that of this group was compacted since. */
+/**
+ * Whether a backup is known to be of another group's history. If the two can no longer be compared, as after a
+ * compaction, the mark that an earlier comparison has left in the bucket decides.
+ */
 export async function isOfLostGroup(
   cluster: ClusterClient,
   target: Target,
@@ -63,7 +66,8 @@ export async function isOfLostGroup(
 export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backup, target: Target): Promise<boolean> {
   const hasTime = await hasTimeOf(ask, backup);
   if (hasTime !== null) return hasTime;
-  // The time of its last command identifies the group, so the keys of an idle group are compared only once.
+  // The time of the node's last command identifies the group's state. It is stored after a match, so that the keys of
+  // an idle group are compared only once.
   const appliedMs = await readAppliedMs(ask);
   const mark = appliedMs === 0 ? null : `${lastOf(backup).revision} ${appliedMs}`;
   if (mark !== null && mark === (await archive.matched(backup.id))) return true;
@@ -93,7 +97,10 @@ async function hasSum(archive: Archive, backup: Backup, sum: bigint, target: Tar
   return saved === undefined ? null : saved === sum;
 }
 
-/** For an incomplete copy, it ends with the last key of that copy. */
+/**
+ * Adds up the checksums of the group's keys at the backup's last revision. For an incomplete copy, it stops after that
+ * copy's last key.
+ */
 async function sumOfGroup(ask: Ask, backup: Backup): Promise<bigint> {
   let sum = 0n;
   let after: Uint8Array | null = null;

@@ -24,8 +24,8 @@ export interface Present {
   /** On the wall clock, as all times of an archive are. */
   readonly timeMs: number;
   /**
-   * The lag of the cluster time behind the wall clock, because it stops without a leader. It is never too small, so no
-   * change seems earlier than it was, and a restore to a time has no later change.
+   * How far the cluster time is behind the wall clock. The measurement can be too large, but never too small. So no
+   * change seems earlier than it was, and a restore to a time includes no later change.
    */
   readonly lagMs: number;
 }
@@ -45,7 +45,10 @@ export function askLeader(cluster: ClusterClient, target: Target): Ask {
   return (query) => cluster.query(target, encodeQuery(query));
 }
 
-/** -1 for a future revision. Null for a compacted one, and for nodes before 0.3.0. */
+/**
+ * Returns the cluster time at which a revision was written, or 0 if it has none. Returns -1 for a future revision, and
+ * null for a compacted one and for nodes before 0.3.0.
+ */
 export async function readStampMs(ask: Ask, revision: number): Promise<number | null> {
   try {
     const found = await tryQuery(ask, { kind: "times", first: revision, limit: 1 });

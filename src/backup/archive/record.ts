@@ -1,10 +1,10 @@
 /**
  * Records the changes of a group since its backup.
  *
- * A backup is a full copy of the keys, followed by objects with the later changes. Each run of the cron trigger calls
- * `recordChanges`, and so does a restore that asks for a state after the last backup. It opens a watch at the backup's
- * last revision, and writes the events up to the `Present`, the state that the caller has just read. Each change is
- * stored with its time and its lease, so that a restore can choose a time and give keys their remaining TTLs.
+ * A backup is a full copy of the keys, followed by objects with the later changes. `backUp` calls `recordChanges` to
+ * continue a backup, and so does a restore that asks for a state after the last backup. It opens a watch at the
+ * backup's last revision, and writes the events up to the `Present`, the state that the caller has just read. Each
+ * change is stored with its time and its lease, so that a restore can choose a time and give keys their remaining TTLs.
  */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
@@ -155,7 +155,10 @@ class Recorder {
     }
   }
 
-  /** The leases that the keys had just before their changes. These may have been renewed since they were recorded. */
+  /**
+   * Reads the leases that the keys had just before their changes. Those leases may have been renewed since the backup
+   * recorded them.
+   */
   private async replacedTerms(items: readonly Item[]): Promise<ReadonlyMap<Item, LeaseTerms | null>> {
     const { compactRevision } = this.present;
     const replacing = items.filter(({ version, modRevision }) => version !== 1 && modRevision > compactRevision);

@@ -2,9 +2,9 @@
  * Records the renewals of leases, which have no revision and so are not among the changes of keys.
  *
  * A key that was saved with ten minutes left may still exist a day later, because its lease has been renewed. If a
- * restore knew only the saved expiry, it would drop that key. So each run of a backup also stores the "terms", the TTL
- * and the expiry, of all leases that were granted or renewed since the last run. `restore/restored-leases.ts` reads
- * them.
+ * restore knew only the saved expiry, it would drop that key. So a run that continues a backup also stores the "terms",
+ * the TTL and the expiry, of the leases that were granted or renewed since the last run. `restore/restored-leases.ts`
+ * reads them.
  */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
@@ -36,7 +36,10 @@ export function nameOfLease(lease: LeaseId | null, key: Uint8Array): string {
   return lease ?? `key ${encodeBase64Url(key)}`;
 }
 
-/** The cluster time up to which a backup has all renewals. Its copy has read the leases after its last revision. */
+/**
+ * The cluster time up to which a backup has all renewals. Before the first object with renewals, that is the time of
+ * the copy's revision, because the copy has read the leases after it.
+ */
 function renewedUntilMs({ renewals, stampMs }: Backup): number {
   return renewals.at(-1)?.toMs ?? stampMs ?? 0;
 }
@@ -70,8 +73,10 @@ export async function hasNewRenewals(ask: Ask, backup: Backup): Promise<boolean>
 }
 
 /**
- * Stores the terms of the leases that were granted or renewed since the backup, if there are any. An outage prolongs all
- * leases, so an empty object records the new lag if no changes do.
+ * Stores the terms of the leases that were granted or renewed since the backup, if there are any.
+ *
+ * An outage stops the cluster time, and so prolongs all leases. A restore learns that from the lag in the next object.
+ * If no key has changed and no lease was renewed, an empty object is stored to record that lag.
  */
 export async function recordRenewals(ask: Ask, archive: Archive, backup: Backup, present: Present): Promise<void> {
   const fromMs = renewedUntilMs(backup);

@@ -1,13 +1,13 @@
 /**
  * Backs up the groups of a deployment when the Worker's cron trigger fires.
  *
- * `runBackups` takes the groups that `RAFT_BACKUP_PLAN` names, and backs up six at a time to the bucket `RAFT_BACKUPS`.
- * It first checks whether a group has changed, without waking it. If so, `backUp` adds the changes to the group's
- * newest backup, makes a new full copy when one is due, and deletes expired backups. `POST /backups` and restores call
- * `backUp` directly.
+ * `runBackups` takes the system group and the groups that `RAFT_BACKUP_PLAN` names, and backs up six at a time to the
+ * bucket `RAFT_BACKUPS`. It first checks whether a group has changed, without waking it. If so, `backUp` adds the
+ * changes to the group's newest backup, makes a new full copy when one is due, and deletes expired backups.
+ * `POST /backups`, restores and imports also use `backUp`.
  *
- * The platform may end a trigger at any moment, so each step can be continued by the next run. The outcomes are "noted"
- * at the monitor, the Durable Object from which the health report gets the age of each backup.
+ * The platform may end a trigger at any moment, so the next run can continue its work. The outcomes are "noted" at the
+ * monitor, the Durable Object from which the health report gets the age of each backup.
  */
 
 import { groupsNamed } from "../../client/base/partition-name.ts";
@@ -76,7 +76,8 @@ export async function runBackups(env: Env): Promise<void> {
   const planned = await plannedGroups(cluster, env, plan.groups).catch((error: unknown) => {
     fail("the list of groups", error);
     if (error instanceof ApiError) directoryError = error;
-    // The list of a single node may lack the newest groups.
+    // The fallback is a stale read from a single node, which may lack the newest groups. If that fails too, only the
+    // names that the plan spells out remain.
     return plannedGroups(cluster, env, plan.groups, true).catch(() =>
       plan.groups.filter((name) => !name.endsWith("*")),
     );
@@ -134,7 +135,10 @@ async function backUpIfChanged(
   return backupMade(group, archive.epoch);
 }
 
-/** A mistyped name in the plan must fail, and must not create its group in a deployment that creates none by use. */
+/**
+ * Throws if the group does not exist, in a deployment where groups must be created before their use. A mistyped name in
+ * the plan must fail there, and must not create a group.
+ */
 async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2Bucket): Promise<void> {
   const { env, group } = target;
   if (storeTarget(env, group).mustExist !== true) return;
@@ -198,7 +202,8 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
     // At one revision, all nodes have the same keys.
     return !isFirst || (await nodeHasLastState(ask, archive, newest, target));
   };
-  // Nodes and settings change without a revision. A group that was never written may be that of a new deployment.
+  // Nodes and settings change without a revision, so they are compared too. A group that was never written is exempt,
+  // because it may be that of a new deployment.
   const hasSetup = async (): Promise<boolean> => {
     if (last.revision <= 1) return true;
     const [saved, { status }] = await Promise.all([archive.setup(newest.id), readNewestStatus(cluster, target)]);
@@ -266,7 +271,10 @@ export async function backUp(
   return newest;
 }
 
-/** After a backup of another deployment, a new copy is due. The states before that copy belong in the last own backup. */
+/**
+ * If the newest backup is another deployment's, a new copy is due. This first adds the changes up to now to this
+ * deployment's own last backup, so that the states before the new copy can be restored.
+ */
 async function continueOwnBackup(
   cluster: ClusterClient,
   target: Target,
@@ -277,7 +285,10 @@ async function continueOwnBackup(
   if (own && hasPresentFormat(own)) await recordChanges(cluster, target, archive, own, present).catch(ignoringLock);
 }
 
-/** Completes an interrupted copy if its revision can still be read. Otherwise deletes it, or failing attempts would pile up. */
+/**
+ * Returns the newest complete copy. It first completes an interrupted copy, if that copy's revision can still be read.
+ * Otherwise it deletes that copy, because failed attempts would pile up.
+ */
 async function newestCopy(
   cluster: ClusterClient,
   target: Target,
@@ -329,8 +340,9 @@ async function wasFinished(archive: Archive, { id, changes }: Backup): Promise<b
 }
 
 /**
- * The newest whole backup from before the time stays, because moments after the time need it. So do later incomplete ones,
- * because an operator may be putting their objects back.
+ * Returns the backups that are not needed to restore a moment from `beforeMs` on. The newest whole backup from before
+ * that time stays, because it has the first such moments. Later incomplete backups stay too, because an operator may be
+ * putting their objects back.
  */
 function expired(backups: readonly Backup[], beforeMs: number): readonly Backup[] {
   // The ids have another order than the times if an operator has renamed a backup.

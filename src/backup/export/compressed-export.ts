@@ -1,4 +1,7 @@
-/** Compresses an export of all keys while it is written. */
+/**
+ * Compresses an export while it is written, to produce one object of a backup: a part of its copy, or its later
+ * changes.
+ */
 
 import type { Revisions } from "../../kv/model.ts";
 import { pause } from "../../support/time.ts";

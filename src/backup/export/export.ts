@@ -26,7 +26,10 @@ export interface ExportRequest {
   readonly prefix: Uint8Array;
   /** 0 for the present one. */
   readonly revision: number;
-  /** The cluster time from which lifetimes count. Default: that of a past revision, and now for the present one. */
+  /**
+   * The cluster time at which the remaining lifetimes of keys are measured. By default it is the time of the revision,
+   * or the current time for the present revision.
+   */
   readonly atMs?: number;
 }
 
@@ -109,7 +112,10 @@ export function pageOf(
   return listQuery({ prefix, after, limit, revision });
 }
 
-/** By default each page shows the present, because a short history may not keep one revision for as long as all pages take. */
+/**
+ * Yields the items below a prefix, page by page. By default each page is read at the revision that is then the newest,
+ * because a short history may compact a fixed revision before the last page.
+ */
 export async function* pagesOf(
   store: StoreClient,
   prefix: Uint8Array,

@@ -16,7 +16,9 @@ import { isObject } from "../../protocol/json.ts";
 import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime, readEntry } from "./entry.ts";
 import type { TextPart } from "./text-parts.ts";
 
-/** `lines` are the entries of an export without its first line, also in a list. */
+/**
+ * The dialect `lines` has the entries of this store's export without its header line. They may also be in a JSON list.
+ */
 export const dialects = ["lines", "workers-kv", "consul", "etcd"] as const;
 export type Dialect = (typeof dialects)[number];
 
@@ -55,11 +57,16 @@ type Json = Readonly<Record<string, unknown>>;
  */
 const ownFields = ["key_encoding", "encoding", "content_type", "ttl_ms", "lease"];
 
-/** The lists that `Values` divides: the keys in the output of `etcdctl get -w json`. */
+/**
+ * Matches the name of the list in which `etcdctl get -w json` prints its keys. `Values` (`text-parts.ts`) returns the
+ * elements of that list one by one.
+ */
 export const listsOfKeys = /^"kvs"\s*:\s*$/;
 
 /**
- * @param known the dialect of the values before. The first value of a dump shows it
+ * Reads one JSON value of a dump.
+ *
+ * @param known the dialect of the earlier values, or null if this value has to decide it
  * @param isNamed whether the request has named that dialect
  */
 export function readDialect(part: TextPart, known: Dialect | null, isNamed: boolean, nowMs: number): Dialectal {
@@ -89,7 +96,8 @@ export function readDialect(part: TextPart, known: Dialect | null, isNamed: bool
 function dialectOf(json: Json, path: string): Dialect {
   if ("flags" in json || "Flags" in json) return "consul";
   if ("mod_revision" in json) {
-    // An export has the same fields in another order, and its text can look like base64.
+    // This store's export has the same fields, and its texts can look like base64. Only the order of the fields tells
+    // the two apart.
     if (Object.keys(json)[1] === "create_revision") return "etcd";
     throw new ApiError("invalid_body", `${path} can be a key of etcd or of an export. ${etcdAdvice}`);
   }
@@ -99,7 +107,10 @@ function dialectOf(json: Json, path: string): Dialect {
   throw new ApiError("invalid_body", `${path} must have a key and its value.${advice}`);
 }
 
-/** A member of an object that has a key of Workers KV as its name, or of what etcdctl prints around its keys. */
+/**
+ * Reads one member of a JSON object. Either its name is a key of Workers KV, or it is one of the members that etcdctl
+ * prints beside its list of keys.
+ */
 function readMember(text: string, path: string, known: Dialect | null, nowMs: number): Dialectal {
   const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, path) as Json);
   const named = `${path} (${JSON.stringify(name.slice(0, maxShownLength))})`;
@@ -127,7 +138,10 @@ export function mayBeBulk(json: unknown): boolean {
   return isObject(json) && Object.values(json).every((one) => isValue(isObject(one) ? one["value"] : one));
 }
 
-/** Any other member may hold keys, as in the output of `etcdctl txn`. */
+/**
+ * Reads a member that etcdctl prints beside its list of keys. An unknown member is refused, because it may contain
+ * keys, as in the output of `etcdctl txn`.
+ */
 function aroundKeys(name: string, value: unknown, named: string): Dialectal {
   const around = { dialect: "etcd", entry: null } as const;
   const isKnown =

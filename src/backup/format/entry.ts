@@ -89,14 +89,20 @@ function exportedMetadata(stored: string): string {
   return loses ? stored : (normal ?? stored);
 }
 
-/** Undefined for stored metadata that would exceed the limit in its usual form, as with many numbers like `1e20`. */
+/**
+ * Parses stored metadata and serializes it again. Returns undefined if that form exceeds the limit, as with many
+ * numbers like `1e20`.
+ */
 function normalMetadata(stored: string): string | undefined {
   return metadataText(parseMetadata(stored, parseForJson));
 }
 
 const beyondAscii = /[\u007f-\uffff]/g;
 
-/** With escapes, as the API stores it, or without them, as `KvNamespace` does. Undefined if neither fits. */
+/**
+ * Serializes metadata with escapes for non-ASCII characters, as the API stores it. If that exceeds the limit, it is
+ * serialized without them, as `KvNamespace` does. Returns undefined if neither form fits.
+ */
 function metadataText(value: unknown): string | undefined {
   if (value === undefined || value === null) return "";
   const plain = writeExactJson(value);
@@ -184,7 +190,8 @@ function readMetadata(fields: Fields): string {
   if (text === undefined) return dumpedMetadata(fields.value("metadata"), fields.refuse);
   const isValid = utf8Bytes(text) <= maxMetadataBytes && parseMetadata(text) !== undefined;
   if (!isValid) fields.refuse("metadata_text", `must be at most ${maxMetadataBytes} bytes of JSON`);
-  // An edit of one of the two must not be ignored.
+  // A line can have its metadata twice, as `metadata` and as `metadata_text`. If a user has edited only one of them,
+  // that edit must not be ignored.
   if (fields.has("metadata") && metadataText(fields.value("metadata")) !== normalMetadata(text)) {
     fields.refuse("metadata_text", "must have the value of metadata, or be omitted");
   }
@@ -220,8 +227,8 @@ export function checkedEntry(fields: Pick<Fields, "refuse">, entry: Entry): Entr
 }
 
 /**
- * A checksum of what keys contain: the key behind a prefix, the value, the content type and the metadata. Copies have the
- * same, whatever their revisions and lifetimes.
+ * A checksum of the content of keys: each key without its prefix, its value, its content type and its metadata. It
+ * ignores revisions and lifetimes, so a copy of the keys has the same checksum.
  */
 export class ContentChecksum {
   private readonly checksum: Checksum;

@@ -13,7 +13,7 @@ import { ContentChecksum, type Entry, entryLine, hexOf } from "./entry.ts";
 
 /** Rises when a reader of earlier exports would misunderstand new ones. */
 export const exportFormat = 1;
-/** That of the objects in an archive, whose lines also have times. */
+/** The format of a backup's objects in the bucket, whose lines also have times. */
 export const archiveFormat = 2;
 /** The source in the export of a snapshot of etcd. No group can have this name. */
 export const etcdSource = "etcd snapshot";

@@ -2,8 +2,8 @@
  * Keeps the metadata of a backup's object in its bytes too, because most tools copy only those.
  *
  * `Archive` describes each backup from the custom metadata of its R2 objects. If an operator downloads the files and
- * uploads them to another bucket, that metadata is lost. So each file also has it as the comment in its gzip header.
- * For a file without that comment, most of the metadata can be derived from its lines.
+ * uploads them to another bucket, that metadata is lost. So the compressed files also have it as the comment in their
+ * gzip header. For a file without that comment, most of the metadata can be derived from its lines.
  */
 
 import { decodedChunks } from "../../api/body/body-text.ts";
@@ -39,8 +39,9 @@ export function metadataIn(file: Uint8Array): Metadata | null {
 }
 
 /**
- * Derives the metadata from the lines of a file. They lack the clocks, the epoch and the deployment, as the metadata of 0.2.0 does.
- * Null if the part before it is missing. Throws `invalid_body` for a damaged file.
+ * Derives the metadata from the lines of a file. The result lacks the clocks, the epoch and the deployment, as the
+ * metadata of 0.2.0 does. Returns null for a part of a copy whose previous part is missing. Throws `invalid_body` for a
+ * damaged file.
  *
  * @param ofPart returns the metadata of an earlier part of the same copy
  */
@@ -50,7 +51,8 @@ export async function deriveMetadata(
   ofPart: (number: number) => Metadata | undefined,
 ): Promise<Metadata | null> {
   const [, kind, number] = /(\w+)-(\d+)\.ndjson\.gz$/.exec(name) ?? [];
-  // The times of renewals are lost. This gap gives each lease its full time to live (`renewalsIntactUntilMs`).
+  // The lines do not show which period a file of renewals covers. These numbers make it look like a gap, so a restore
+  // gives each lease its full TTL (`renewalsIntactUntilMs`).
   if (kind === "leases") return writeRenewalTimes({ fromMs: -1, toMs: 0, revision: 0, timeMs: 0, lagMs: null });
   const isLater = kind === "keys" && Number(number) > 1;
   const before = isLater ? readProgress(ofPart(Number(number) - 1) ?? {}) : { keys: 0, content: "0" };

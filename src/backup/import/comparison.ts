@@ -1,10 +1,10 @@
 /**
  * Compares the keys of a group with the entries that an import or a restore wrote.
  *
- * After writing, an import or a restore reads the keys back, and reports `verified` if the group has them all.
- * `Comparison` counts the equal and the differing keys. It compares a hash of the content, so that the values need not
- * stay in memory. Lifetimes can't be compared exactly, because they keep running: a key may have expired meanwhile, and
- * a lease counts as different only if it is too short.
+ * A restore, or the import of an export, reads the keys back after writing them, and reports `verified` if the group
+ * has them all. `Comparison` counts the equal and the differing keys. It compares a hash of the content, so that the
+ * values need not stay in memory. Lifetimes can't be compared exactly, because they keep running: a key may have
+ * expired meanwhile, and a lease counts as different only if it is too short.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -25,7 +25,10 @@ export interface Expected {
   /** The time that the key had left. Null if it does not expire, and 0 if its lifetime is unknown. */
   readonly leftMs: number | null;
   readonly valueBytes: number;
-  /** Whether its lease may be granted with the time of another key. The keys of a lease can have different times in one backup. */
+  /**
+   * Whether the key's new lease may get the remaining time of another key. Keys that share a lease can have different
+   * remaining times in one backup.
+   */
   readonly sharesLease: boolean;
 }
 
@@ -71,7 +74,8 @@ export async function visitItems<Kind extends Entry>(
       const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
       for (const [at, entry] of part.entries()) visit(entry, items[at] ?? null);
     } catch (error) {
-      // The group has much larger values than the entries.
+      // The answer is too large if the group's values are much larger than the entries. Then fewer keys are read at a
+      // time.
       if (!(error instanceof ApiError) || error.code !== "answer_too_large" || part.length === 1) throw error;
       for (const few of splitByCount(part, part.length > largeKeys ? largeKeys : 1)) await readPart(few);
     }
@@ -150,7 +154,10 @@ export class Comparison {
     this.differing += await this.readBack.countChanged(store);
   }
 
-  /** Call it after some keys were added. One differs if its lease can never have had the expected time left. */
+  /**
+   * Compares the lifetimes of the keys that were added since the last call. A key differs if the TTL of its lease is
+   * shorter than the time that the key should have left.
+   */
   async compareLifetimes(store: StoreClient): Promise<void> {
     const leased = this.leased.splice(0);
     const leases = await readPresentLeases(
@@ -165,7 +172,10 @@ export class Comparison {
     this.differing += length;
   }
 
-  /** Throws for a repeated request that has written nothing, if the group has nothing left of the earlier one. */
+  /**
+   * Call it for a repeated request that has written nothing itself. Throws if none of the keys that the earlier request
+   * wrote is still as it was written.
+   */
   refuseIfUndone(hasDeleted = false): void {
     if (this.equal > 0 || this.differing === 0) return;
     const cause =

@@ -50,8 +50,8 @@ interface Slot {
 }
 
 /**
- * The chunks are part of what a repeated import relies on. A later version of this code that divides a dump in another way
- * must use other idempotency keys.
+ * The most keys and bytes of a chunk. A repeated import relies on getting the same chunks. So a later version of this
+ * code that divides a dump in another way must use other idempotency keys.
  */
 const chunkKeys = 100;
 const chunkBytes = 256 * 1024;
@@ -79,7 +79,8 @@ export class ChunkWindow {
     if (slot !== undefined) {
       // The commands of a call may overtake each other, so a key must not be in two of them.
       if (slot.chunk.bytes + bytes > chunkBytes) return "full";
-      // Only the store can decide whether it replaces the earlier value.
+      // An entry without a value must not replace a value that is not empty. Only the store can decide that, so the
+      // earlier entry is written first.
       if (entry.lacksValue === true) return "full";
       slot.chunk.entries[slot.at] = entry;
       slot.chunk.bytes += bytes;

@@ -24,8 +24,8 @@ import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import { Retries } from "./retries.ts";
 
 /**
- * The new ids follow from the idempotency key, so that a repeated import finds them. They differ from the old ones: a
- * lock that was held at the time of the backup must not be held by its former owner.
+ * The ids of the new leases are derived from the import's idempotency key, so that a repeated import finds them. They
+ * differ from the old ids, because the former owner of a lock in the backup must not hold that lock again.
  */
 export class ImportLeases {
   private readonly cluster: ClusterClient;
@@ -103,7 +103,8 @@ export class ImportLeases {
     const { access } = this.target;
     for (const { key, lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
       if (typeof lifetime?.lease !== "string" || this.granted.has(nameOf(lifetime))) continue;
-      // The lease of a forbidden key would stay, and count towards the caller's quota.
+      // The caller's rights are checked before the grant. Otherwise the lease of a forbidden key would remain, and
+      // count towards the caller's quota.
       if (access !== undefined) permitReads(access, { ...emptyTxn, success: [deleteOperation(oneKey(key))] });
       wanted.set(nameOf(lifetime), { lease: lifetime.lease, ttlMs: lifetime.leaseLeftMs ?? lifetime.leftMs ?? 0 });
     }
@@ -163,7 +164,10 @@ export class ImportLeases {
     return { ...chunk, entries };
   }
 
-  /** A lease can outlive its import: an interrupted one leaves it behind. So a dump with another lifetime must not find it. */
+  /**
+   * Derives the id of a new lease. An interrupted import leaves its leases behind. The TTL is part of the hash, so that
+   * a dump with another lifetime does not find such a lease.
+   */
   private async newId(lease: LeaseId, ttlMs: number): Promise<LeaseId> {
     const { key, session } = this.once;
     // Another caller may have imported the same dump with the same key.

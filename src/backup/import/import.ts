@@ -1,5 +1,5 @@
 /**
- * Writes the keys of a dump to a group, each once however often the import is repeated.
+ * Writes the keys of a dump to a group, so that a repetition with the same idempotency key does not write them again.
  *
  * `POST /import` and restores pass their entries to an `Importer`. A dump can be far too large for one transaction, so
  * the importer gathers the keys in "chunks" of up to 100 (`import-chunks.ts`), and sends several chunks in each call to
@@ -61,7 +61,10 @@ export interface ImportOptions {
   readonly prepare?: () => Promise<void>;
   /** Called if the group or a quota is full. Returns whether it has freed space. */
   readonly freeSpace?: () => Promise<boolean>;
-  /** Called with the entries of each call to the leader, after they are written, found to be, or counted by a dry run. */
+  /**
+   * Called with the entries of each call to the leader, once they are written or a dry run has counted them.
+   * `areRemembered` is true if an earlier request has written some of them.
+   */
   readonly settled?: (entries: readonly Entry[], areRemembered: boolean) => Promise<void>;
 }
 
@@ -116,8 +119,8 @@ export class Importer {
   }
 
   /**
-   * Begins a part of the dump that a repeated import may begin with. Its keys are numbered as if each part before had
-   * `maxPartKeys`.
+   * Begins the part of the dump with this number. A repeated import may skip the earlier parts, and must still give
+   * each chunk the same position. So the keys are numbered as if each earlier part had `maxPartKeys`.
    */
   async beginPart(number: number): Promise<void> {
     await this.flush();
@@ -148,7 +151,10 @@ export class Importer {
     for (const entry of entries) this.entryToWrite(entry);
   }
 
-  /** An admin's export of a prefix has receipts of other authors, which a token with that prefix must not plant. */
+  /**
+   * Whether the entry is written. Some private keys are never carried over. An admin's export of a prefix also has the
+   * receipts of other authors' transactions, and a token that has only that prefix must not write those.
+   */
   private takes(entry: DumpedEntry): boolean {
     if (!isCarried(entry, entry.prefixBytes)) return false;
     return rulesOf(entry).access === "name" || covers(this.target.access?.writes ?? null, oneKey(entry.key));
@@ -229,7 +235,7 @@ export class Importer {
         if (retry === null) rest.delete(chunk.first);
         else rest.set(chunk.first, retry);
       } catch (error) {
-        // If one was refused, as by a quota, the written ones count all the same.
+        // If one chunk is refused, as by a quota, the other chunks of the call must still be counted.
         refusals.push(error);
       }
     }
@@ -274,7 +280,8 @@ export class Importer {
       const answer = answers[at];
       if (answer === undefined || answer instanceof ApiError) return true;
       const result = decodeResult(answer.body);
-      // The other chunks of a different dump would be written before the refusal of this one is known.
+      // If the idempotency key was used for a different dump, this throws at once. Otherwise the other chunks would be
+      // written before that refusal is known.
       const isReused = result?.status === "refused" && result.refusal.reason === "idempotency_key_reused";
       if (isReused) outcomeIn("txn", result, answer);
       if (result?.status !== "txn" || result.txn.results.length === 0) return true;
@@ -363,7 +370,8 @@ export class Importer {
 
   private operationOf({ key, value, lacksValue, contentType, metadata, lifetime, keeps }: ImportedEntry): Operation {
     if (value === null) return deleteOperation(oneKey(key));
-    // Its result differs from that of a skipped key.
+    // The key is already as it should be. The inner transaction gives it another result than a skipped key has, so that
+    // `count` can tell them apart.
     if (keeps === "all") return single(emptyTxn);
     if (keeps === "lease") return putOperation({ key, value, contentType, metadata, ignoreLease: true });
     const shared = lifetime && this.leases.idOf(lifetime);
@@ -388,7 +396,9 @@ function needsPut(entry: ImportedEntry): boolean {
   return isPut(entry) && entry.keeps !== "all";
 }
 
-/** Work that continued without its client would undo what the client writes next. */
+/**
+ * Throws if the client has disconnected. An import or a restore that continued would undo what the client writes next.
+ */
 export function requireClient(signal: AbortSignal): void {
   if (signal.aborted) throw new ApiError("unavailable", "The client has closed the connection.");
 }

@@ -15,8 +15,9 @@ import { type Entry, hasEnded } from "../format/entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 
 /**
- * A key stays on the lease that it had, because its owner may still renew that. An unchanged key is not written, so a
- * rollback needs space only for the keys that it changes.
+ * Returns the chunks with `keeps` set on their entries. A key that still has its lease stays on it, because its owner
+ * may still renew that lease. An unchanged key is not written, so a rollback needs space only for the keys that it
+ * changes.
  */
 export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]): Promise<readonly Chunk[]> {
   const asked = chunks.flatMap(({ entries }) => entries).filter((entry) => entry.isInPlace && !hasEnded(entry));
@@ -36,20 +37,25 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
     if (item.modRevision === entry.revision) return;
     rewritten.set(item.lease, [...(rewritten.get(item.lease) ?? []), entry]);
   });
-  // An id can be chosen again after its lease has ended.
+  // An id can be chosen again after its lease has ended. If the lease was granted after the entry was written, it is
+  // another lease, and nothing is kept.
   const checks = mapInLanes([...rewritten], async ([id, entries]) => {
     const granted = await readGrantRevision(store, id);
     for (const entry of entries) if (granted >= (entry.revision ?? Number.POSITIVE_INFINITY)) mark(entry);
   });
   const [terms] = await Promise.all([readPresentLeases(store, [...leased.keys()]), checks]);
-  // A group of this name in another deployment has the same revisions and ids. No lease has more left than its time to live.
+  // A group of this name in another deployment can have the same revisions and lease ids. If an entry has more time
+  // left than the TTL of the key's present lease, it must have had another lease, and nothing is kept.
   for (const [at, entry] of [...leased.values()].entries()) {
     if ((terms[at]?.ttlMs ?? Number.POSITIVE_INFINITY) < (entry.lifetime?.leftMs ?? 0)) mark(entry);
   }
   return chunks.map((chunk) => ({ ...chunk, entries: chunk.entries.map((entry) => marked.get(entry) ?? entry) }));
 }
 
-/** 0 if it is unknown, as for a lease or for nodes before 0.3.0. */
+/**
+ * Returns the revision at which a lease was granted. Returns 0 if that is unknown, as for a lease or for nodes from
+ * before 0.3.0.
+ */
 async function readGrantRevision(store: StoreClient, id: LeaseId): Promise<number> {
   const grant = await tryQuery(store.ask, { kind: "leaseGrant", id });
   return grant?.grantRevision ?? 0;

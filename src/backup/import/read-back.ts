@@ -1,9 +1,9 @@
 /**
  * Finds the keys of an import that other clients have changed since they were compared.
  *
- * An import compares each set of keys right after writing it. Another client may overwrite one of them while later keys
- * are still being imported, and the result should then not say `verified`. So `Comparison` records the revision of each
- * compared key here, and checks at the end that the keys still have it.
+ * The import of an export compares each set of keys right after writing it. Another client may overwrite one of them
+ * while later keys are still being imported, and the result should then not say `verified`. So `Comparison` records the
+ * revisions of the compared keys here, and checks at the end that the keys still have them.
  */
 
 import { compareBytes } from "../../bytes/compare.ts";
@@ -43,7 +43,8 @@ export class ReadBack {
   }
 
   async countChanged({ cluster, target }: StoreClient): Promise<number> {
-    // A token with several prefixes may not list the keys between them. It learns only about its own.
+    // A token with several prefixes may not list the keys between them, so the list is made without the caller's
+    // rights. The result is only a count of the caller's own keys.
     const store = new StoreClient(cluster, { ...target, access: undefined });
     let changed = 0;
     // The last part was compared just now.

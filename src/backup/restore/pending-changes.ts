@@ -15,15 +15,18 @@ import { openArchive } from "../archive/open-archive.ts";
 import { hasLastState } from "../archive/own-state.ts";
 import { backUp } from "../archive/schedule.ts";
 
-/** Copies all keys only if the history lacks changes, and deletes no backup. */
+/** With these settings, `backUp` makes no new copy because of the last one's age, and no backup expires. */
 const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
 
 /**
- * Brings the backup of a group up to date. Returns false for a group without one. Throws an `ApiError` if that fails.
+ * Brings the backup of a group up to date. Returns false for a group without a backup. Throws an `ApiError` if the
+ * backup fails.
  *
- * Call it before a raise, so that a restore into the wrong group can be undone. If it returned true, call it again
- * afterwards: a write may have come in between, and the next trigger can't continue a backup whose last revision is compacted.
- * After a raise, it can no longer recognize the backup of a lost group.
+ * Call it before a raise, so that a restore into the wrong group can be undone. After a raise, the backup of a lost
+ * group with the same name can no longer be recognized.
+ *
+ * If it returned true, call it again after the raise. A write may have come in between, and the next cron trigger can't
+ * continue a backup whose last revision is compacted.
  */
 export async function backUpPendingChanges(store: StoreClient): Promise<boolean> {
   const archive = await openOwnArchive(store);
@@ -32,9 +35,12 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
 }
 
 /**
- * Runs the writes of a restore between two backups, so that the first keeps what they replace, and the second is the newest
- * state. A damaged backup or a full group is a reason to restore, so a failure of either only adds a warning.
- * If other clients change a key twice between the two, its first value can be lost.
+ * Runs the writes of a restore between two backups. The first backup saves the values that they replace, and the second
+ * makes the restored state the newest one. If other clients change a key twice between the two, its first value can be
+ * lost.
+ *
+ * If a backup fails, that only adds a warning, because a damaged backup or a full group may be the reason for the
+ * restore.
  */
 export async function betweenBackups<Result>(
   store: StoreClient,
@@ -53,7 +59,10 @@ export async function betweenBackups<Result>(
   return result;
 }
 
-/** Null if the group has no backup. Marks that of a lost group of this name, so that restores still recognize it after a raise. */
+/**
+ * Returns the group's archive, or null if the group has no backup of its own. If the newest backup is that of a lost
+ * group with this name, this marks it in the bucket, so that restores still recognize it after a raise.
+ */
 export async function openOwnArchive({ cluster, target }: StoreClient): Promise<Archive | null> {
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return null;
@@ -61,7 +70,7 @@ export async function openOwnArchive({ cluster, target }: StoreClient): Promise<
   const newest = withoutLaterDeployments(await archive.list(), target.env).find(({ after }) => after === null);
   if (newest === undefined) return null;
   if ((await hasLastState(cluster, target, archive, newest)) !== false) return archive;
-  // It must stay the newest one until it is restored.
+  // The lost group's backup must stay the newest one until it is restored, so this group is not backed up.
   await archive.markLost(newest);
   return null;
 }

@@ -20,7 +20,10 @@ import { isOfLostGroup } from "../archive/own-state.ts";
 import { type Present, readPresent } from "../archive/present.ts";
 import { recordChanges } from "../archive/record.ts";
 
-/** Takes an earlier state than that of the wanted time only if the history of the source is lost. */
+/**
+ * Returns the wanted state, or throws an `ApiError`. It returns an earlier state than that of the wanted time only if
+ * the source's history is lost.
+ */
 export async function requireMoment(
   source: StoreClient,
   store: StoreClient,
@@ -76,7 +79,10 @@ export async function requireMoment(
   throw new ApiError("not_found", `No backup of this group has that state.${message}${hint}`);
 }
 
-/** Another deployment may still run a group of this name that was deleted here, or may have deleted this one. */
+/**
+ * Checks the use of a backup that another deployment has made, which can be of an unrelated group. That deployment may
+ * still run a group of this name that was deleted here, or may have deleted the group that still runs here.
+ */
 export async function refuseForeign(
   archive: Archive,
   { backup }: Moment,

@@ -42,7 +42,11 @@ export async function recordBegun(plan: RestorePlan, begun: Restored): Promise<v
   }));
 }
 
-/** Removes the record of a first attempt that has changed nothing. A raise in place counts, because the empty group then gets a backup. */
+/**
+ * Removes the record of a first attempt that has failed without changing anything. If a group is restored from its own
+ * backups, the raise of its revisions counts as a change, because the cron trigger then backs up the group even if it
+ * is empty.
+ */
 export async function recordFailed(plan: RestorePlan, { raisedTo = 0 }: Restored): Promise<void> {
   const { store, isInPlace, isRepeated, choices } = plan;
   const hasWritten = store.target.writes?.mayHaveEffect !== false || (isInPlace && raisedTo > 0);
@@ -50,7 +54,10 @@ export async function recordFailed(plan: RestorePlan, { raisedTo = 0 }: Restored
   await changeRecords(store, (marks) => removing("unfinished", ownRecords(marks, plan)));
 }
 
-/** Also ends other restores of the same keys, unless this one has taken the target's newest backup, which may be their partial result. */
+/**
+ * Removes the record of this restore, and the records of other unfinished restores of the same keys. The other records
+ * stay if this restore has taken the target's newest backup, which may be their partial result.
+ */
 export async function recordFinished(plan: RestorePlan): Promise<void> {
   const prefix = digestOf(plan.choices.prefix);
   const replacesOthers = !(plan.isInPlace && takesNewest(plan));

@@ -2,9 +2,9 @@
  * Recognizes the unfinished attempts of a restore in the records of its target.
  *
  * Suppose that a restore of revision 900 is interrupted, and the cron trigger then saves revision 905. The same command
- * may now be meant to finish that restore, because revision 905 lacks keys. It may also be meant to undo that restore, or
- * a later mistake, and revision 900 lacks the writes since then. Nothing in the group tells these apart, so the restore
- * is refused, with a whole request for each state.
+ * may now be meant to finish that restore, because revision 905 lacks keys. It may also be meant to undo that restore
+ * or a later accident, and revision 900 lacks the writes since then. Nothing in the group tells these apart, so the
+ * restore is refused, and the error spells out a request for each state.
  */
 
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -26,7 +26,11 @@ function digestWith({ from, choices: { only, prefix } }: RestoreRequest, ...rest
   return digestOf(new TextEncoder().encode(JSON.stringify([from.group, digestOf(only), digestOf(prefix), ...rest])));
 }
 
-/** An earlier release that reuses a slot leaves `command` as it was. So it also covers fields that such a release rewrites. */
+/**
+ * Returns the digest that a record has in `command`. Records are kept in reused slots. A release that does not know
+ * `command` overwrites the other fields of a slot, and leaves that one as it was. So the digest also covers `request`
+ * and `revision`, and an outdated one no longer matches.
+ */
 function commandOf(one: RestoreRequest, { request, revision }: Pick<Unfinished, "request" | "revision">): number {
   return digestWith(one, one.choices.exact, one.choices.ifAbsent, request, revision);
 }

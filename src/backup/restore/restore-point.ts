@@ -11,16 +11,20 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "../archive/backup.ts";
 
-/** A change may count as this much later than it was, as after an election, before a restore reports the doubt. */
+/**
+ * The recorded time of a change can be later than its real time, as after an election. A restore to a time may then
+ * miss that change. If the change may be more than this before the wanted time, the restore reports the earlier time
+ * that is certain.
+ */
 const toleratedMs = 5000;
 
-/** Without either, the newest state. */
+/** The state to restore. Without a revision and a time, it is the newest one. */
 export interface WantedMoment {
   readonly revision?: number | undefined;
   readonly timeMs?: number | undefined;
 }
 
-/** Whether the moment is later than all that these backups have. */
+/** Whether the wanted moment is later than the last state of this backup. */
 export function isBeyond(backup: Backup, { revision = 0, timeMs = 0 }: WantedMoment): boolean {
   const last = lastOf(backup);
   return revision > last.revision || timeMs > last.timeMs;
@@ -99,7 +103,11 @@ async function stateAt(archive: Archive, backup: Backup, timeMs: number): Promis
   return { backup, revision, timeMs };
 }
 
-/** The recorded time of a change includes all time that the cluster has lost since the backup before, even after the change. */
+/**
+ * Returns the earliest time at which a change can have happened. Its recorded time is its cluster time plus the lag
+ * when the backup ran. That lag includes all time that the cluster has lost since the previous run, even after the
+ * change.
+ */
 function earliestTimeMs(backup: Backup, changes: Changes, revision: number, recordedMs: number): number {
   // An object without the number of keys has not reached the present, so its lag was read after later changes.
   const finished = { ...backup, changes: backup.changes.filter(({ keys }) => keys !== null) };

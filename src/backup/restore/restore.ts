@@ -39,7 +39,10 @@ export interface RestoreOptions extends Selection, Pick<ImportOptions, "isTarget
   readonly allowsEmpty: boolean;
   readonly dryRun: boolean;
   readonly once: IdempotencyKey;
-  /** Of the restore in the archive, the same for each attempt. Null for one that is not repeated. */
+  /**
+   * The name of the restore's record in the bucket, which is the same for each attempt. Null without an idempotency
+   * key.
+   */
   readonly name: string | null;
   /** Ends the restore between two calls to the leader. */
   readonly signal: AbortSignal;
@@ -122,13 +125,14 @@ export class Restore {
   async run(begun: Restored, beforeWrites: () => Promise<unknown>): Promise<RestoreResult> {
     this.beforeWrites = beforeWrites;
     const { importer, options } = this;
-    // A key that has expired since an earlier attempt is missing, like one that was deleted since. In a rollback a key can keep
-    // its lease, whose time runs from the restored state.
+    // The comparison accepts a missing key if its lifetime has run out since this time. It does not count from an
+    // earlier attempt, because a key that has expired since then is missing like one that was deleted. In a rollback it
+    // counts from the restored state, because a key can keep its lease, whose time has been running since.
     const comparison = new Comparison((begun.raisedTo ?? 0) > 0 ? Date.now() : begun.timeMs);
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
     if (this.nestsAllKeys) await this.check();
-    // The keys that will be deleted may have filled the group.
+    // Deletions come first, because the extra keys may have filled the group.
     if (options.exact) importer.counts.deleted += await this.deleteExtra();
     await this.write(begun);
     let extra = 0;
@@ -176,7 +180,8 @@ export class Restore {
       }
       await importer.flush();
       if (name === null || Date.now() - storedMs < progressEveryMs) continue;
-      // Without it a repeated request only takes longer, because the group remembers each command.
+      // If the progress can't be stored, a repeated request only takes longer, because the group remembers each
+      // command.
       await this.archive.putRestored(name, { ...begun, parts: number + 1, counts: importer.counts }).catch(() => {});
       storedMs = Date.now();
     }
@@ -331,7 +336,10 @@ async function* merged(first: Pages, second: Pages, nameOf: (item: Item) => KeyT
   yield* ahead;
 }
 
-/** On most routes `prefix` selects keys. Here it would delete the very keys that were to be rolled back. */
+/**
+ * The error for a caller that seems to mean `only` by `prefix`. On most routes `prefix` selects keys, but here it
+ * renames them, and `exact` would delete the very keys that were to be rolled back.
+ */
 function selectingPrefix(): ApiError {
   const cause = "prefix renames all keys of the backup, so exact would delete those that already begin with it.";
   const advice = "To roll these keys back, use only in place of prefix. To rename all keys, leave out exact.";

@@ -30,7 +30,9 @@ export class MomentLeases {
   /** The terms at the first change of a key after the moment. */
   private readonly replaced = new Map<KeyText, Terms>();
   private readonly isIntact: boolean;
-  /** Has the lag that the time of the moment includes. */
+  /**
+   * The reading of the clocks whose lag applies to the moment. Recorded expiries are converted to this lag (`moved`).
+   */
   private readonly reading: Reading;
 
   private constructor(moment: Moment, reading: Reading) {
@@ -42,7 +44,7 @@ export class MomentLeases {
   /** @param only the prefixes of the keys in question */
   static async read(archive: Archive, moment: Moment, only: readonly KeyText[]): Promise<MomentLeases> {
     const { backup, revision, timeMs } = moment;
-    // Only the last object of a backup has the number of keys.
+    // One run of a backup can write several objects with changes. Only its last one has the number of keys.
     const backups = [backup, ...backup.changes.filter(({ keys }) => keys !== null), ...backup.renewals];
     const later = backups.filter((one) => one.timeMs >= timeMs && one.revision >= revision);
     const [next = { timeMs: Infinity, revision: Infinity }] = later.toSorted((one, other) => one.timeMs - other.timeMs);

@@ -40,8 +40,8 @@ const overtaken =
   "A group was deleted or a token was revoked during this request. Retry the request, and it will skip that group or token.";
 
 /**
- * The directory describes other groups, which a restore does not take back. So its keys are merged instead of written, and
- * what the backup grants in a group that was deleted since is left out.
+ * A restore of the system group does not roll back the groups that its directory describes. So the directory's keys are
+ * merged instead of written. The backup's rights in a group that was deleted since are left out.
  */
 export class SystemRestore {
   private readonly store: StoreClient;
@@ -125,10 +125,11 @@ export class SystemRestore {
   }
 
   /**
-   * Looks for successors of the groups in which these entries grant something. If the directory was lost, only the nodes know of
-   * them, and in a new deployment only the bucket. Call it after `settle`.
+   * Looks for successors of the groups in which these entries grant rights. The directory may not know a successor. If
+   * the directory was lost, only the group's nodes know it, and in a new deployment only the bucket does. Call it after
+   * `settle`.
    *
-   * @param isListed whether the directory is to learn of them, so that later tokens count as those of the successor
+   * @param isListed whether to add the successors to the directory, so that later tokens count as theirs
    */
   async findSuccessors(entries: readonly Entry[], isListed: boolean): Promise<void> {
     const { cluster, target } = this.store;
@@ -239,7 +240,10 @@ export class SystemRestore {
     return tokenIn(entry)?.groups.filter(isLost) ?? [];
   }
 
-  /** Null if they have deleted the group. Throws an `ApiError` if none responds. */
+  /**
+   * Returns the epoch that the group's nodes report, or null if they have deleted the group. Throws an `ApiError` if
+   * none responds.
+   */
   private async epochOfNodes(group: string, mayCreate: boolean): Promise<number | null> {
     // A call would create the nodes of a group that was never used.
     const isListed = Boolean(this.current.get(group)?.present ?? (mayCreate && this.saved.get(group)?.present));
@@ -293,7 +297,10 @@ function tokenIn({ key, value }: Entry): TokenRecord | undefined {
   return value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
 }
 
-/** The groups that a token names, or that has these users. Patterns are meant for later groups, too. */
+/**
+ * The groups in which an entry grants rights: those that a token names, or the group of a record of users. A token's
+ * patterns are left out, because they are meant for later groups too.
+ */
 function groupsGrantedBy({ key, value }: Entry): readonly string[] {
   const text = latin1FromBytes(key);
   if (value === null) return [];

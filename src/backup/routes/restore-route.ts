@@ -92,7 +92,7 @@ function unnamedSource(into: string): ApiError {
 
 function choicesOf(parameters: Parameters): RestoreRequest["choices"] {
   const [ifAbsent, exact] = [parameters.firmFlag("if_absent"), parameters.firmFlag("exact")];
-  // An empty one may come from a variable that was never set.
+  // An empty prefix may come from a script's variable that was never set.
   for (const name of parameters.has("only") || exact ? ["only", "prefix"] : []) {
     if (parameters.text(name) === "") {
       throw new ApiError("invalid_parameter", `${name} is empty. Give a prefix, or leave it out.`);

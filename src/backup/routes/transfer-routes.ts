@@ -175,7 +175,10 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   return jsonResponse(200, body, importer.position);
 }
 
-/** The refusal of a group that must be created first. A dry run checks its file before it reports that, or any other failure. */
+/**
+ * Returns the error for a target that does not exist and must be created first, or else null. It does not throw,
+ * because a dry run checks its file before it reports that error or any other failure.
+ */
 async function findMissing(store: StoreClient): Promise<ApiError | null> {
   if (store.target.mustExist !== true) return null;
   const outcome = await store.query("status", { kind: "status" }).catch((error: unknown) => error);

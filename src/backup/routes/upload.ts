@@ -1,4 +1,4 @@
-/** Reads the body of an import, and after a refusal its rest. */
+/** Reads the body of an import as text, and discards the unread rest of it if the import is refused. */
 
 import { declaresDeflate, decodedChunks } from "../../api/body/body-text.ts";
 import { memoryOf } from "../../api/body/request-memory.ts";
