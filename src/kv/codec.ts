@@ -1,9 +1,9 @@
 /**
  * Encodes the parts that the binary records of the key-value store share: fields, items, operations and transactions.
  *
- * The codecs of commands, results, queries and watches are built from these functions. Each `write…` has a `read…` that
- * validates the limits of the store. Commands stay in the log, and nodes of different releases read the same bytes, so
- * an existing encoding must never change.
+ * The codecs of commands, results, queries and watches are built from these functions. The store's limits are not
+ * checked when an operation is written, but when it is read. Commands stay in the log, and nodes of different releases
+ * read the same bytes, so an existing encoding must never change.
  */
 
 import { lazyList } from "../bytes/lazy-list.ts";
@@ -127,12 +127,16 @@ export function readItem(reader: ByteReader): Item {
     : { key, createRevision, modRevision, version, lease, contentType, metadata, valueBytes, value, update };
 }
 
-/** Decoded, the rest of a record of this size can take ten times as much. */
+/**
+ * `readLongList` decodes a list at once only if at most this much of the record remains. Decoded elements can take ten
+ * times the memory of their bytes.
+ */
 const maxEagerBytes = 2048;
 
 /**
- * As `reader.list`, for lists that are not divided into pages. In a long record it only validates the elements, and decodes them
- * again at each access. So they have no identity, and can't be keys of a map.
+ * Like `reader.list`, for lists that can be very long because they are not divided into pages. In a long record it only
+ * validates the elements, and decodes them again at each access. Each access then returns a new object, so the elements
+ * can't be keys of a map.
  */
 export function readLongList<Element>(reader: ByteReader, read: (from: ByteReader) => Element): readonly Element[] {
   const length = reader.u32();

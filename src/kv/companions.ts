@@ -15,7 +15,8 @@ import { bytesFromLatin1, type KeyText, latin1FromBytes } from "./key-text.ts";
 export const companionRoots = [privateRoot, authorRoot] as const;
 
 /**
- * The prefix of the keys of all names that begin with `prefix`. Null if `prefix` itself reaches below `_raft/`, as the empty one does.
+ * Returns the prefix of the private keys of all names that begin with `prefix`. Returns null if `prefix` itself already
+ * selects keys below `_raft/`, as the empty prefix does.
  */
 export function companionPrefix(prefix: Uint8Array, root: KeyText = privateRoot): Uint8Array | null {
   const text = latin1FromBytes(prefix);

@@ -19,8 +19,9 @@ export const idempotencyWindowMs = 24 * 60 * 60 * 1000;
 /** The most idempotency keys by the rules of 0.1.0. New ones replace the oldest. */
 export const maxIdempotencyKeys = 100_000;
 /**
- * The present rules keep this many times as many. With a whole multiple, the slot of a command in the larger ring is
- * the same or was free.
+ * Idempotency keys are stored in a ring of slots, and later rules make it this many times as large as
+ * `maxIdempotencyKeys`. The factor is a whole number, so that a command's slot in the larger ring is either the same as
+ * before or was unused.
  */
 export const idempotencyRings = 10;
 /**
@@ -40,8 +41,9 @@ export const maxPageValueBytes = 4 * 1024 * 1024;
  */
 export const maxOperations = 128;
 /**
- * The most keys that a transaction with writes compares, filters or sorts. Beyond it a turn would take seconds, and with
- * many more the platform would end the node, which would then apply the same command again.
+ * The most keys that a transaction with writes compares, filters or sorts. A node applies a command without a pause,
+ * which would take seconds for more keys. With many more, the platform would end the node, which would then apply the
+ * same command again.
  */
 export const maxReadKeys = 1_000_000;
 /** The most levels of nested transactions. */
@@ -61,15 +63,24 @@ export const maxAuthorLength = 256;
 export const maxQuotaPrefixes = 64;
 /** etcd's longest TTL. */
 export const maxTtlMs = 9_000_000_000 * 1000;
-/** How much longer than its TTL the lease of a waiter can last. It exceeds the time between two renewals. */
+/**
+ * A waiter is a caller's key in the queue of a lock, an election or a permit. Its lease can last this much longer than
+ * its TTL, which is more than the time between two renewals.
+ */
 export const waiterMarginMs = (ttlMs: number): number => Math.floor(ttlMs / 2);
-/** The most that `raise` takes. Chosen lease ids begin at 2^52, and must stay below 2^53. */
+/**
+ * The highest revision to which a restore can raise a group. Before rules 9, `raise` also moves the sequence of lease
+ * ids, which begin at 2^52 and must stay below 2^53.
+ */
 export const maxRaisedRevision = 4e15;
 /** The longest window of a rate limit. */
 export const maxWindowMs = 366 * 24 * 60 * 60 * 1000;
 /** The longest `LimitWindow.name`. It leaves room for the rest of a key. */
 export const maxLimitNameBytes = 1024;
-/** A command reads so many keys of a window, and values of this size. The state of a window needs fewer and smaller ones. */
+/**
+ * The command of a rate limit reads at most this many keys of its window, and values up to this size. The state of a
+ * window needs fewer and smaller ones.
+ */
 export const maxWindowKeys = 100;
 export const maxWindowValueBytes = 2560;
 export const maxLeases = 100_000;
@@ -77,8 +88,8 @@ export const maxLeases = 100_000;
 export const maxLeaseRanges = 4096;
 export const maxSessions = 10_000;
 /**
- * An author with a quota holds as many leases and sessions as it may have keys, but at least this many, and at most this
- * part of those of the store.
+ * An author with a quota may hold as many leases, and as many sessions, as its quota allows keys. But it may hold at
+ * least `minOwnedLimit` of each, and at most `maxOwnedPart` of the store's limit.
  */
 export const minOwnedLimit = 100;
 export const maxOwnedPart = 1 / 10;

@@ -8,8 +8,9 @@ export type LeaseId = string;
 export const noLease: LeaseId = "0";
 
 /**
- * A point in cluster time, which falls behind the wall clock with each fault. A plain number passes for either kind of
- * time, but the compiler refuses one kind in the place of the other.
+ * A point in cluster time, the clock of the log's entries. It stops while the group has no leader, and so falls behind
+ * the wall clock. A plain number passes for `ClusterMs` or `WallMs`, but the compiler refuses one of these in place of
+ * the other.
  */
 export type ClusterMs = number & { readonly clock?: "cluster" };
 /** A date, in milliseconds since 1970. */
@@ -155,9 +156,13 @@ export const fingerprintBytes = 32;
 export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 
 /**
- * Deletes the key of a span that was created at a revision, or renews its lease. It is refused as `key_not_found` unless exactly
- * one key was. The last three actions are refused in the same way unless the lease is the key's own, so no other key gains from them.
- * `addMargin` renews it for its TTL and `waiterMarginMs`. No renewal shortens a lease, except `dropMargin`.
+ * Acts on a waiter, which is a caller's key in the queue of a lock, an election or a permit. The span is the queue, and
+ * `createRevision` identifies the key. Unless exactly one key of the span was created at that revision, the command is
+ * refused as `key_not_found`.
+ *
+ * `leave` and `giveUp` delete the key, and the other actions renew its lease. `renewOwn`, `addMargin` and `dropMargin`
+ * are refused in the same way unless the lease is the key's own, so that they renew no other key. `addMargin` renews
+ * the lease for its TTL plus `waiterMarginMs`. Only `dropMargin` can shorten a lease.
  */
 export interface WaiterCommand extends KeySpan {
   readonly kind: "waiter";
@@ -194,7 +199,10 @@ export interface LimitUse {
 export interface LimitCount {
   /** Whether the command has changed the count. */
   readonly isCounted: boolean;
-  /** In the order of their ends. The store keeps the result of a change, so that has only their sum with the first end. */
+  /**
+   * In the order in which they end. If the command has changed the count, there is only one use, with the sum of the
+   * costs and the first end, because the store keeps that result.
+   */
   readonly uses: readonly LimitUse[];
 }
 

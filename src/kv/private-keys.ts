@@ -1,5 +1,6 @@
 /**
- * The table of the store's own keys below `_raft/`, which rights, lists, watches, restores and copies ask.
+ * Lists the kinds of private keys below `_raft/`, and how access checks, lists, watches, restores and copies treat
+ * each.
  *
  * The client builds `once`, transactions, rate limits and permits from ordinary keys below `_raft/`. These private keys
  * can't all be treated like an application's data. For example, a restore must bring back the result of a `once`, but
@@ -51,19 +52,31 @@ export const privateKinds = {
   result: { ...usual, rolledBack: "group" },
   /** The result of a transaction or update with an idempotency key. A rollback undoes its writes. */
   receipt: usual,
-  /** The receipt of a transaction whose token has several prefixes, and so may have read what no single one covers. */
+  /**
+   * The receipt of a transaction whose token has several prefixes. The result may have data from all of them, so no
+   * single prefix gives access to it.
+   */
   authorReceipt: { ...usual, access: "author" },
   /** An empty key where 0.5.0 looks for that receipt, so that 0.5.0 does not run the transaction again. */
   marker: { ...running, shown: "never" },
-  /** A count of a rate limit. Callers that write no other key still change it. */
+  /**
+   * A count of a rate limit. A restore does not compare it, because even callers that write no other key keep changing
+   * it.
+   */
   limit: { ...usual, isCompared: false },
-  /** A place among the holders of permits. Like a lock, it returns with its group and then expires. */
+  /**
+   * A caller's place in the queue for permits. Like the key of a lock, it is restored with a whole group, and then
+   * expires.
+   */
   place: { ...usual, carried: "group", rolledBack: "group" },
 } as const satisfies Record<string, PrivateRules>;
 
 export type PrivateKind = keyof typeof privateKinds;
 
-/** Any writer can put a key below `_raft/`. One of no known kind is written like other keys, but no prefix deletes it. */
+/**
+ * The rules of a key below `_raft/` that has no known kind, which any writer can put. A restore writes it like other
+ * keys, but the rollback of a prefix does not delete it.
+ */
 const unknown: PrivateRules = { ...usual, rolledBack: "group" };
 
 const endings: readonly (readonly [ending: RegExp, kind: PrivateKind, kindIfEmpty?: PrivateKind])[] = [

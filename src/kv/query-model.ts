@@ -98,8 +98,10 @@ export interface HistoryQuery {
 }
 
 /**
- * The three newest keys of a span that were created until a revision, the newest first, as a range without values. Its `count`
- * is the number of keys that were created before the revision. 0.1.0 refuses it, and 0.2.0 returns two keys.
+ * Finds the position of a waiter in the queue of a lock, an election or a permit. The span is the queue. The answer is
+ * a range without values, with the three newest keys that were created up to `createRevision`, the newest first. Its
+ * `count` is the number of keys that were created before that revision. 0.1.0 refuses the query, and 0.2.0 returns two
+ * keys.
  */
 export interface RankQuery extends KeySpan {
   readonly kind: "rank";

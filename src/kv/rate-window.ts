@@ -1,12 +1,16 @@
 /**
  * The stored form of a rate limit, which the store's command and the Worker's transactions share.
  *
- * The keys of a window begin with `_raft/NAME/limit/WINDOW`. For a fixed window that is the only key: a counter, with the
- * end of the window as its metadata. For a sliding window the command keeps a list of `[cost, end]` in `/uses`. Under
- * earlier rules the Worker keeps a counter for each slice, named after the slice's start, and their sum in `/total`. Both
- * read both forms, so counts hold while isolates with different values of `RAFT_FORMAT` run side by side.
+ * A call of a rate limit is counted by the store's command `limit`, or under earlier rules by a transaction of the
+ * Worker. The keys of a window begin with `_raft/NAME/limit/WINDOW`. A fixed window has only that key: a counter, with
+ * the end of the window as its metadata.
  *
- * All of this is part of the rules of the replicated state. TTLs only clean up: a lease ends too late to measure a window.
+ * A sliding window has two forms. The command keeps a list of `[cost, end]` in `/uses`. The Worker keeps a counter for
+ * each slice of the window, named after the slice's start, and their sum in `/total`. Each of the two also reads the
+ * other's form, so counts stay correct while isolates with different values of `RAFT_FORMAT` run side by side.
+ *
+ * All of this is part of the rules of the replicated state. The keys' TTLs only clean up, because a lease ends too late
+ * to measure a window.
  */
 
 import { equalBytes } from "../bytes/compare.ts";

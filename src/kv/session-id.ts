@@ -1,9 +1,15 @@
 /** The ids of client sessions, which name the author that opened them. */
 
-/** A header returns it unchanged, together with the numbers before it. */
+/**
+ * The most characters of the author in an id. With the two numbers before it, the id still fits the limit of its
+ * header.
+ */
 const maxOwnerLength = 200;
 
-/** After a recovery from a part of the log an index can come again, but not at the same time. */
+/**
+ * Builds an id from the log entry that opens the session. The index alone would not be unique, because after a forced
+ * recovery it can come again, though not with the same time.
+ */
 export function sessionId(index: number, timeMs: number, author: string): string {
   const numbers = `${index.toString(36)}-${timeMs.toString(36)}`;
   return author === "" ? numbers : `${numbers}-${ownerOf(author)}`;
@@ -20,7 +26,10 @@ export function ownedBy(author: string): (id: string) => boolean {
   return (id) => id.endsWith(owner) && ownerIn(id) === owner;
 }
 
-/** Whether an id has the whole name. Otherwise it has a beginning that other names may share. */
+/**
+ * Whether an id can contain the author's whole name. Otherwise it has only the beginning, which other authors may
+ * share.
+ */
 export function fitsSessionId(author: string): boolean {
   return encodeURIComponent(author).length < maxOwnerLength;
 }

@@ -1,4 +1,7 @@
-/** Leaves the hidden private keys out of what a caller gets, while the results that commands store stay whole. */
+/**
+ * Removes the hidden private keys (`private-keys.ts`) from the results that a caller gets, while the results that the
+ * store keeps stay whole.
+ */
 
 import type { Item, KeySpan, Operation, OperationResult, RangeResult, TxnOperation, TxnResult } from "./model.ts";
 import { isShown, privateShareOf } from "./private-keys.ts";
@@ -24,7 +27,10 @@ function shownResult(result: OperationResult, operation: Operation | undefined):
   return { ...result, previous, deleted: result.deleted - result.previous.length + previous.length };
 }
 
-/** Returns the same list if all are shown, because a long one is lazy. A read of a single key always has it. */
+/**
+ * Filters the items of a span. If all are shown, it returns the same list, because a long list is lazy and a copy would
+ * keep all its items decoded. A read of a single key is never filtered.
+ */
 function shownItems(items: readonly Item[], span: KeySpan): readonly Item[] {
   if (span.rangeEnd === null) return items;
   const range = keyRange(span);

@@ -9,8 +9,8 @@ import { encodeQuery } from "./query-codec.ts";
 const maxUrgentBytes = 64 * 1024;
 
 /**
- * Whether a command renews or ends leases, or releases a lock or an election. Without the first, clients would lose what
- * they hold. Without the others, the next client would wait longer.
+ * Whether a command renews or ends leases, or releases a lock or an election. If a busy node refused a renewal, the
+ * client would lose what it holds. If it refused a release, the next client would wait longer.
  */
 export function isUrgentCommand(command: Uint8Array): boolean {
   if (command.length > maxUrgentBytes) return false;
@@ -18,7 +18,10 @@ export function isUrgentCommand(command: Uint8Array): boolean {
   return body !== undefined && (["leaseKeepAlive", "leaseRevoke", "waiter"].includes(body.kind) || isRelease(body));
 }
 
-/** Whether a query only asks whether the group serves reads. A busy group does. */
+/**
+ * Whether a query is the `probe`, which only tests whether the group serves reads. A busy group does, so it must not
+ * refuse the probe.
+ */
 export function isUrgentQuery(query: Uint8Array): boolean {
   return query.length === encodedProbe.length && query.every((byte, at) => byte === encodedProbe[at]);
 }

@@ -1,6 +1,9 @@
 /** Names the waiters of locks and elections that have a TTL of their own, so that the store can tell them from plain keys. */
 
-/** The second group of the UUID. A plain key that has it by chance only keeps its group active. */
+/**
+ * A waiter's key ends with a UUID whose second part is this mark. The group stays active while the lease of such a key
+ * ends soon (`needsRenewalBy`). So if a plain key has the mark by chance, that only costs heartbeats.
+ */
 const mark = "10cc";
 const waiterKey = new RegExp(`/[0-9a-f]{8}-${mark}-[0-9a-f-]{22}$`);
 

@@ -73,7 +73,7 @@ const maxExpiredLeases = 256;
 
 /** The limits of one timer command. */
 interface ExpiryLimits {
-  /** No further lease ends after this many keys. */
+  /** Once the command has deleted this many keys, it ends no further lease. */
   readonly maxKeys: number;
   /** So many bytes of a key take as long as another key. */
   readonly bytesPerKey: number;
@@ -82,7 +82,7 @@ interface ExpiryLimits {
 }
 
 const expiryLimits: ExpiryLimits = { maxKeys: 512, bytesPerKey: 256, maxBytes: 8 * 1024 * 1024 };
-/** By the rules before `boundedRules`. */
+/** The limits for log entries with rules before `boundedRules`, which must keep their effect. */
 const formerExpiryLimits: ExpiryLimits = {
   maxKeys: 4096,
   bytesPerKey: Number.POSITIVE_INFINITY,
@@ -255,7 +255,8 @@ export class Commands {
 
   private limit(command: LimitCommand, at: CommandContext, maxAnswerBytes: number): CommandEffect {
     const { count, step } = planLimit(this.parts, command, at.timeMs);
-    // A past lease would add half to the rows of a call. For the command's own key, `leaseSteps` derives it instead.
+    // Storing the lease of the replaced row (`PastLeases`) would make each call write half as many rows again. For the
+    // command's own key, `leaseSteps` derives that lease instead. So it is stored only if other keys are deleted too.
     this.parts.pastLeases.isKeeping = step.success.length > 1;
     const { result, hasEffect } = this.txn(step, at, maxAnswerBytes);
     return { result: result.status === "txn" ? { status: "limit", ...count } : result, hasEffect };

@@ -38,7 +38,8 @@ export function planLimit(parts: StoreParts, command: LimitCommand, nowMs: Clust
   const key = commandKey(command);
   const state = parts.index.get(latin1FromBytes(key));
   const lease = state && parts.leases.find(state.lease);
-  // A new lease costs rows, so that of a sliding window lasts for two windows. Each fixed window has its own.
+  // The key's lease only cleans it up, and a new lease costs written rows. So the lease of a sliding window lasts for
+  // two windows, and is kept while it covers one more. Each fixed window gets a lease of its own.
   const keepsLease = lease !== undefined && (sliding ? lease.expiresAtMs >= nowMs + windowMs : before.length > 0);
   const lifetime = keepsLease ? { ignoreLease: true } : { ttlMs: sliding ? 2 * windowMs : windowMs };
   const put = putOperation({ key, ...contentOf(command, uses, nowMs), ...lifetime });
@@ -47,7 +48,10 @@ export function planLimit(parts: StoreParts, command: LimitCommand, nowMs: Clust
   return { count: { isCounted, uses: [sum] }, step: { ...noStep, success: [put, ...absorbed] } };
 }
 
-/** Reads from the last key back, so that only slices which have ended can be beyond the bound. */
+/**
+ * Reads the keys of a window, at most `maxWindowKeys`. It begins with the last key, so that the keys beyond that limit
+ * can only be old slices, which have ended.
+ */
 function rowsOf({ index, history }: StoreParts, command: LimitCommand): WindowRow[] {
   const rows: WindowRow[] = [];
   for (const { key, position, valueBytes } of statesOf(index, keysOfWindow(command), true)) {

@@ -45,8 +45,8 @@ export function usedBytesOf(row: string): string {
 const passedPerRead = 4;
 
 /**
- * The sum for the keys in the table `kv_keys AS k` that meet a condition. The index has their whole history, so it is only used
- * if it has few rows for each key.
+ * Returns the sum of `detailBytesOf` for the keys in the table `kv_keys AS k` that meet a condition. The index
+ * `kv_large_details` also has the keys' older rows, so it is used only if it has few rows for each key.
  *
  * @param bindings the first key and the end of the range, and those of the condition
  * @param keys how many keys meet the condition

@@ -15,7 +15,10 @@ export function finish<Result>(steps: Iterator<unknown, Result, void>): Result {
 export const lookUpWork = 3;
 /** How many bytes of values take as long as a scanned key. */
 export const bytesPerUnit = 4096;
-/** A step of this much work takes about 20 ms. Shorter ones would cost long reads more time than they save others. */
+/**
+ * A step of this much work takes about 20 ms. Shorter steps would cost long reads more time than they would save other
+ * requests.
+ */
 export const defaultStepWork = 4096;
 
 const firstStepDivisor = 4;

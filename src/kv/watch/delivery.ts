@@ -111,9 +111,12 @@ export interface LiveFeedHost {
 
 /**
  * Sends all live watches the changes between two extents. It encodes each message once for all watches that want it.
- * Watches fall behind at a revision with more changes than one read returns. So do most of many streams that get a large
- * message: the Worker converts it for each of them, and no other request would run until it had finished. So do
- * the groups that come after `liveEvents` or `liveBytes`.
+ *
+ * Even a watch with a fast reader falls behind in three cases:
+ * - A revision has more changes than one read returns.
+ * - Many streams get a large message. Only some get it at once, because the Worker converts it for each stream, and no
+ *   other request would run until it had finished.
+ * - Earlier groups of watches have used up `liveEvents` or `liveBytes`.
  */
 export function sendLive(
   history: History,
@@ -161,7 +164,10 @@ function wholeRevisions(changes: readonly Change[], extent: Extent): readonly Ch
   return changes.filter(({ state }) => state.modRevision !== last.modRevision);
 }
 
-/** Overlapping ranges multiply the changes. So whenever they are more than `maxEvents`, it defers the groups with the most. */
+/**
+ * Assigns the changes to the groups that want them. If ranges overlap, one change becomes an event in many groups. So
+ * whenever there are more than `maxEvents` events, the groups with the most are deferred.
+ */
 function changesByGroup(
   groups: WatcherGroups,
   changes: readonly Change[],

@@ -1,4 +1,6 @@
-/** Positions of watches in the history. */
+/**
+ * Describes how far a watch has read the history, which has a row for each put and delete, numbered by its position.
+ */
 
 import type { History } from "../store/mvcc/history.ts";
 

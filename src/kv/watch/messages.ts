@@ -26,8 +26,8 @@ export function countFitting(events: readonly WatchEvent[], maxTextBytes: number
 }
 
 /**
- * Encodes the last message. As a text it comes twice: with its reason as the type, as the events of a stream are named,
- * and before that in the form that older clients know.
+ * Encodes the last message of a watch. In JSON it is sent twice. The first has the type `canceled`, which older clients
+ * know. The second has the reason as its type, which is how the events of a stream are named.
  */
 export function encodeEnd(
   message: WatchMessage & { readonly type: "canceled" },

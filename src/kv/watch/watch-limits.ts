@@ -1,10 +1,16 @@
 /** Limits what a node does for watches. */
 
-/** A watch with this interval also gets its progress as soon as it has caught up. Releases before 0.3.0 wait for their next ticks. */
+/**
+ * A watch that asks for this interval of progress messages also gets one as soon as it has caught up. Nodes before
+ * 0.3.0 send it only at a later tick.
+ */
 export const promptProgressMs = 1;
 
 export interface WatchLimits {
-  /** A watch falls behind when more bytes than this wait for its reader. */
+  /**
+   * A watch falls behind when more bytes than this wait for its reader. It then gets no new events, and later reads the
+   * missed ones from the history.
+   */
   readonly maxPendingBytes: number;
   /** The same for all readers together. By default only the memory of the isolate limits them (`Sink.pendingBytes`). */
   readonly maxTotalPendingBytes: number;
@@ -12,11 +18,17 @@ export interface WatchLimits {
   readonly maxFullMs: number;
   /** A watch that this node has no time to continue for this long is canceled as `slow` too. */
   readonly maxIdleMs: number;
-  /** A message of this size takes no further revision. With fragments, it takes no further event. */
+  /**
+   * Once a message has this size, the next revision begins a new message. If the watch allows fragments, the next event
+   * does.
+   */
   readonly messageBytes: number;
   /** A larger revision is split into fragments, even if the watch did not ask for them. */
   readonly maxWholeBytes: number;
-  /** So is one whose JSON takes more memory than this. Escapes can make it many times as long as its values. */
+  /**
+   * A revision is also split if its JSON takes more memory than this. Escapes can make the JSON many times as long as
+   * the values.
+   */
   readonly maxTextBytes: number;
   /** Like `messageBytes` and `maxWholeBytes`, for the number of events. */
   readonly messageEvents: number;

@@ -35,8 +35,9 @@ export interface CommandContext {
 }
 
 /**
- * A row has 2 MB at most. The limit of a result counts its items, and by earlier rules their characters, so the encoded
- * result can be larger. Then only its key is kept.
+ * The largest encoded result that is stored, because a row has 2 MB at most. The limit of a result counts only its
+ * items, and by earlier rules their characters instead of bytes, so its encoding can be larger. Then only the
+ * idempotency key is kept.
  */
 const maxRowBytes = 1_990_000;
 /** The most keys to look up at a time. They are one text, which has 2 MB at most. */
@@ -81,8 +82,11 @@ export class Deduplicator {
   }
 
   /**
-   * The answer to a command that must not be executed, because it has taken effect or its key cannot be stored. Null
-   * for a command to execute. A line is always stored: after a refusal without a trace, it could run behind later lines.
+   * Returns the answer to a command that must not be executed, because it has taken effect or its key cannot be stored.
+   * Returns null for a command to execute.
+   *
+   * A line is not refused when the ring is full. The store would not remember that refusal, so a repetition could run
+   * the line after later lines.
    */
   findAnswer({ idempotency, isLine }: Command, timeMs: number, rules?: number): Uint8Array | StoreRefusal | null {
     if (idempotency === null) return null;
@@ -110,8 +114,9 @@ export class Deduplicator {
   }
 
   /**
-   * The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). Those that it
-   * may delete before their repetitions arrive count as deleted, too.
+   * Given the first line of a repeated sequence (`Command.laterKeys`), returns the lines whose keys the store has
+   * deleted although it still knows a later line. Those lines have run before, and must not run again. A key that may
+   * be deleted before its line arrives counts as deleted too.
    */
   forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
     if (first === null || laterKeys === undefined) return [];

@@ -30,7 +30,10 @@ interface OldestRow extends SqlRow {
 
 /** The approximate size of a row without its result. The index has the key, too. */
 const rowBytes = 150;
-/** How much one command trims, so that no turn takes long: no further row after so many bytes of results. */
+/**
+ * The most that one command trims, so that applying it takes little time. It deletes no further row once the results
+ * have reached `bytes`.
+ */
 const trimLimits = { rows: 1024, bytes: 4 * 1024 * 1024 } as const;
 /**
  * The part of the ring that other writes may replace while one request runs. A key in the oldest part of this size is
@@ -127,7 +130,11 @@ export class IdempotencyTable {
     return row === undefined || nowMs - (this.runs?.newestMs(row.key) ?? row.time_ms) >= repetitionWindowMs;
   }
 
-  /** @param mayShare whether the key may join a run. `fadingAmong` does not see it then */
+  /**
+   * Stores a command in the next slot.
+   *
+   * @param mayShare whether the key may join a run. `fadingAmong` does not find the keys in runs
+   */
   insert(
     { key, fingerprint }: Pick<Idempotency, "key" | "fingerprint">,
     nowMs: number,
@@ -235,7 +242,10 @@ export class IdempotencyTable {
     return meta.rememberedBytes > limits.bytes && meta.rememberedFrom < meta.remembered - 1;
   }
 
-  /** Deletes the oldest results while there is an excess, of so many commands at most. A key that came again has left its slot empty. */
+  /**
+   * Deletes the oldest results while they exceed the limit of bytes, but those of `most` commands at most. A slot can
+   * be empty, because a key that was used again has moved to a new one.
+   */
   private deleteOldest(most: number): void {
     const { sql, meta, limits } = this;
     const ring = limits.formerCommands ?? limits.commands;

@@ -55,9 +55,9 @@ const raiseVersion = `UPDATE kv_meta SET schema_version = schema_version + ${run
 const numberedKey = /-([1-9]\d{0,8})$/;
 
 /**
- * A key in a run takes a slot like any other, but leaves it empty. The row of a run is in the slot of one of its keys, with that
- * key's time. When the ring reaches the row, it moves to the slot of its newest key. So no key is deleted, and no command
- * is refused, earlier than with a row for each key.
+ * A key in a run uses up a slot of the ring like any other key, but writes no row there. The run's row is in the slot
+ * of one of its keys, and has that key's time. When the ring is about to overwrite that slot, the row moves to the slot
+ * of the run's newest key. So no key is deleted, and no command is refused, earlier than with a row for each key.
  */
 export class KeyRuns {
   private readonly sql: Sql;

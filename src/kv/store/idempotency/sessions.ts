@@ -77,9 +77,12 @@ interface OldRow extends SqlRow {
   bytes: number;
 }
 
-/** A use is written only if it is later than the stored one by this fraction of the time to live. */
+/** The time of a session's use is written only if the stored time is older than the TTL divided by this number. */
 const usePart = 8;
-/** From `exactRules` on, the sequence of a command also shows its time. Before, it was its index in the log. */
+/**
+ * From `exactRules` on, the sequence of a command is at least its time in milliseconds multiplied by this, so it also
+ * shows the command's age. Under earlier rules it is the command's index in the log.
+ */
 const sequencesPerMs = 1000;
 /** How many commands are deleted at a time, because finding the oldest reads all of them. */
 const deletedAtOnce = 64;

@@ -20,7 +20,10 @@ export class LeaseOwners {
     return this.sql.exec<{ owner: string }>(statement, id).toArray()[0]?.owner ?? noAuthor;
   }
 
-  /** The keys of a lease have later revisions. A key with an earlier one had another lease with the same id. */
+  /**
+   * Returns the revision at which a lease was granted, or 0 without a row. Keys are attached to it at later revisions.
+   * So a key with an earlier revision had another lease with the same id.
+   */
   revisionOf(id: LeaseId): number {
     const statement = "SELECT revision FROM kv_lease_owners WHERE lease = ?";
     return this.sql.exec<{ revision: number }>(statement, id).toArray()[0]?.revision ?? 0;

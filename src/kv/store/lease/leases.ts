@@ -55,7 +55,7 @@ const firstChosenId = 2 ** 52;
 const drawnSequences = 4e15;
 /** How many keys are read at a time. */
 const keySlice = 512;
-/** The same for ids. They are one text, which has 2 MB at most. */
+/** How many lease ids are read at a time. SQLite returns them as one text, which has 2 MB at most. */
 const idSlice = 4096;
 /** How many leases one page of renewals looks at, and how many it returns. With the longest keys that is 2 MB. */
 const renewalPage = { scanned: 16_384, returned: 1024 } as const;
@@ -126,7 +126,10 @@ export class Leases {
     else if (this.earliest === null) this.earliest = expiresAtMs;
   }
 
-  /** Restarts its time to live, with a margin. Without one, the rest of an earlier margin stays, because a waiter relies on it. */
+  /**
+   * Restarts the lease's TTL, and adds `marginMs` to it. If no margin is given, the lease is never shortened, because a
+   * waiter may rely on the rest of an earlier margin.
+   */
   renew(lease: Lease, nowMs: number, marginMs?: number): void {
     const endMs = nowMs + lease.ttlMs;
     const expiresAtMs = marginMs === undefined ? Math.max(endMs, lease.expiresAtMs) : endMs + marginMs;
@@ -231,7 +234,8 @@ export class Leases {
   /** The ids of all granted leases. */
   ids(): LeaseId[] {
     const ids: LeaseId[] = [];
-    // `kv_leases` also has a row for each key with a TTL. The owners have none, but lack the leases from before `exactRules`.
+    // `kv_leases` also has a row for each key with a TTL, which a scan would have to pass. `kv_lease_owners` has only
+    // granted leases, but lacks those from before `exactRules`. So it is used if it has them all.
     const [owned] = this.sql.exec<{ count: number }>("SELECT count(*) AS count FROM kv_lease_owners").toArray();
     const statement = idsIn(
       owned?.count === this.meta.leases
@@ -293,8 +297,9 @@ export class Leases {
 }
 
 /**
- * Returns a position in the sequence of lease ids that follows from these values, and is as good as random. Clients keep an id when
- * their keys move to another group. If that group had the same id, they would renew or revoke the lease of a neighbour.
+ * Returns a position in the sequence of lease ids that follows from these values, and is as good as random. Groups must
+ * not choose the same ids, because clients keep an id when their keys move to another group. If that group had the same
+ * id, they would renew or revoke another client's lease.
  */
 export function drawLeaseSequence(...values: readonly (number | Uint8Array)[]): number {
   const hash = new RowHash();

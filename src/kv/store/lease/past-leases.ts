@@ -19,7 +19,10 @@ interface TermsRow extends SqlRow {
   is_own: number;
 }
 
-/** In place of a position, for a lease that has ended before a pending deletion has written the rows of its keys. */
+/**
+ * A lease can end before a pending deletion has written the rows of its keys. Its terms are stored under this position
+ * until then.
+ */
 const pendingPosition = 0;
 
 /**

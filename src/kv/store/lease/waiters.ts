@@ -1,4 +1,9 @@
-/** Finds the waiter that a command names, and the plain command that it stands for. */
+/**
+ * Finds the waiter that a `WaiterCommand` names, and the plain command that carries out its action.
+ *
+ * A waiter is a caller's key in the queue of a lock, an election or a permit. The queue is ordered by the revisions at
+ * which its keys were created.
+ */
 
 import type { CommandBody, LeaseId, WaiterCommand } from "../../model.ts";
 import { deleteOperation, oneKey, single } from "../../operations.ts";

@@ -12,7 +12,7 @@ import type { History } from "./history.ts";
 import type { PendingDeletions } from "./pending-deletions.ts";
 import { authorsVersion, type Meta } from "../schema.ts";
 
-/** Wrote what no named author wrote, such as the deletions of ended leases. */
+/** The author of the changes that no named caller has made, such as the deletion of keys whose lease has ended. */
 export const noAuthor = "";
 
 /** An SQL expression for the author of a row of the history, given an expression for its position. */
@@ -34,7 +34,7 @@ const emptyRuns = `WITH touched AS (
   )
   SELECT first, next FROM closed WHERE next <= ?2
     AND NOT EXISTS (SELECT 1 FROM kv_revisions AS r WHERE r.position >= first AND r.position < next)`;
-/** Of the runs at these positions, those with the author of the run before. */
+/** Given the positions of some runs, finds those that have the same author as the run before them. */
 const repeatedRuns = `SELECT n.position AS position FROM json_each(?) AS e JOIN kv_authors AS n ON n.position = e.value
   WHERE n.author = ${authorAt("n.position - 1")}`;
 

@@ -6,7 +6,8 @@
  * later timer commands continue it in small steps. `AutoCompaction` tells the leader when the retention calls for such
  * a command.
  *
- * The command of an automatic compaction carries its revision, so only the leader's `RAFT_HISTORY` counts.
+ * The retention is the group's own setting, or else `RAFT_HISTORY`. The command carries its revision, so the followers'
+ * retention has no effect.
  */
 
 import type { StoreRefusal } from "../../model.ts";
@@ -14,7 +15,7 @@ import type { Change } from "./history.ts";
 import { raiseNumbers } from "../schema.ts";
 import type { StoreParts } from "../store-parts.ts";
 
-/** How much one command does, so that no turn takes long. */
+/** The most that one command compacts, so that applying it takes little time. */
 interface StepLimits {
   /** The most rows of the history that it checks. */
   readonly rows: number;
@@ -23,19 +24,26 @@ interface StepLimits {
 }
 
 const stepLimits: StepLimits = { rows: 256, bytes: 4 * 1024 * 1024 };
-/** By the rules before `boundedRules`. */
+/** The limits for log entries with rules before `boundedRules`, which must keep their effect. */
 const formerStepLimits: StepLimits = { rows: 1024, bytes: Number.POSITIVE_INFINITY };
 
 /**
  * A compaction takes effect at once for readers, and deletes rows step by step. It checks each row before the compacted
- * revision once, in order, and deletes the key's previous row, which no reader can reach any more. Before that, the
- * index is merged up to the checked rows, because a node that starts reads those that `kv_keys` does not include yet. The
- * compaction waits for pending deletions, whose rows may be missing before the compacted revision.
+ * revision once, in order, and deletes the key's previous row, which no reader can reach any more.
+ *
+ * The index keeps its latest changes only in memory, and a node that restarts rebuilds them from the rows of the
+ * history. So before a step deletes rows, it writes the changes up to there to the index's table, `kv_keys`.
+ *
+ * A large deletion reserves positions for its rows, and later commands write them (`PendingDeletions`). The compaction
+ * can't check rows that are still missing, so it waits at the first such position.
  */
 export class HistoryCompaction {
   private readonly parts: StoreParts;
   private readonly beforeDelete: () => void;
-  /** The last row before the compacted revision. It must equal what a node that starts finds with `lastPosition`. */
+  /**
+   * The position of the last row before the compacted revision. A node that restarts computes it anew with
+   * `lastPosition`, so it must always equal that result.
+   */
   private lastCompacted: number;
 
   /** @param beforeDelete is called before rows are deleted */
@@ -60,7 +68,7 @@ export class HistoryCompaction {
     return this.parts.meta.forgottenPosition < this.last;
   }
 
-  /** Null if the history is compacted now. */
+  /** Compacts the history to a revision, and does the first step. Returns the refusal, or null on success. */
   compact(revision: number, isBounded = true): StoreRefusal | null {
     const { meta } = this.parts;
     const refusal = refuseRevision(meta, revision);
@@ -74,7 +82,7 @@ export class HistoryCompaction {
     return null;
   }
 
-  /** Whether a compaction to a later revision than the newest would delete rows that this one does not. */
+  /** Whether `reclaim` would delete rows that the current compaction leaves. */
   get canReclaim(): boolean {
     const { meta, history, pending } = this.parts;
     if (this.lastCompacted >= meta.lastPosition) return false;
@@ -83,10 +91,12 @@ export class HistoryCompaction {
   }
 
   /**
-   * Gives up all history, for a full store, and does a step. An ordinary compaction leaves the events of the compacted
-   * revision readable, and with them the values that this revision has deleted. So this skips a revision, with a
-   * position for it (`History.firstPosition`), and compacts to that one. A pending deletion then frees its rows as it
-   * writes them.
+   * Gives up all history to free space in a full store, and does a step.
+   *
+   * An ordinary compaction keeps the events of the compacted revision readable. If the newest revision has deleted
+   * large values, they would therefore stay. So this adds a revision without changes, and compacts to that one. It also
+   * skips a position, because `History.firstPosition` relies on at least one for each revision. A pending deletion then
+   * frees its rows as it writes them.
    */
   reclaim(): void {
     const { meta } = this.parts;
@@ -166,7 +176,10 @@ export class AutoCompaction {
   /** The time of the first change after the compacted revision. It stays valid until the next compaction. */
   private first: { readonly compactRevision: number; readonly timeMs: number } | null = null;
 
-  /** When the history was last found to be short although its numbers are far apart. Most turns then need no search. */
+  /**
+   * A restore skips revision numbers, so the history can have far fewer revisions than their range suggests. This
+   * records when a search last found it to be within the retention, so that most turns need no search.
+   */
   private counted: { readonly revisions: number; readonly revision: number } | null = null;
 
   /** @param retention a function returns the present one, which can change */
@@ -180,7 +193,10 @@ export class AutoCompaction {
     return this.retentionNow();
   }
 
-  /** The next backup needs the history from here on. Only a lack of space takes it (`SpareData`). */
+  /**
+   * The highest revision to compact to, because the next backup needs the history from there on. Only a store that is
+   * short of space compacts further (`SpareData`).
+   */
   private get maxTarget(): number {
     return this.savedRevision?.() ?? Number.POSITIVE_INFINITY;
   }

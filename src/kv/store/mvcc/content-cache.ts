@@ -1,6 +1,9 @@
 /** Keeps the contents of rows that were read lately. */
 
-/** A type, because plain `strict` lets no interface with an optional column extend `SqlRow`. */
+/**
+ * The content of a row of the history. It is a type alias, because under plain `strict` an interface with an optional
+ * column can't extend `SqlRow`.
+ */
 export type ContentRow = {
   position: number;
   content_type: string;
@@ -16,7 +19,7 @@ const frameBytes = 256;
 
 /** A row of the history never changes, so its content is valid until compaction deletes it. */
 export class ContentCache {
-  /** By position, the longest known first. */
+  /** The rows by their position in the history, in the order in which they were added. */
   private readonly rows = new Map<number, ContentRow>();
   bytes = 0;
 

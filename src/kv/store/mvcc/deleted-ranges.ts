@@ -30,7 +30,7 @@ export class DeletedRanges {
     ranges.splice(first, end - first, ...before, { from, to, position }, ...after);
   }
 
-  /** Removes the keys before one from the deletions up to a position. */
+  /** Removes the keys before `key` from the deletions up to `position`, whose rows are written now. */
   advance(position: number, key: KeyText): void {
     this.ranges = this.ranges.flatMap((range) => {
       if (range.position > position || range.from >= key) return [range];

@@ -1,4 +1,10 @@
-/** Finds the first pending deletion that matches a key, without a pass over all of them for each key of a scan. */
+/**
+ * Finds the first pending deletion that matches a key, without a pass over all of them for each key of a scan.
+ *
+ * A pending deletion is a large deletion of a range, or of a lease's keys, whose rows later commands still have to
+ * write (`PendingDeletions`). It has deleted a matching key if the key's newest row in the history is before its
+ * `firstPosition`.
+ */
 
 import type { LeaseId } from "../../model.ts";
 import type { KeyState } from "./key-state.ts";
@@ -13,7 +19,9 @@ interface Target {
 /** It is valid until the deletions change. */
 export class DeletionFinder<Deletion extends Target> {
   private readonly byLease: ReadonlyMap<LeaseId | null, readonly Deletion[]>;
-  /** The keys around the last one, which the same deletions of ranges cover. */
+  /**
+   * The range around the last key that was looked up, in which all keys are covered by the same deletions: `covering`.
+   */
   private part: KeyRange = { from: firstKey, to: firstKey };
   private covering: readonly Deletion[] = [];
 

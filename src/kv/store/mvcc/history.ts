@@ -1,10 +1,10 @@
 /**
  * Statements on the append-only table of revisions, which has a row for each put and each delete of a key.
  *
- * `kv_revisions` is the only place where values are stored. Each row has a position, a number that rises with each row,
- * and one revision can have many rows. A row points to the previous row of its key, and with `jump` to a much earlier
- * one (see `jumpTarget`). A read of a past revision starts at the key's newest row, which the index knows, and follows
- * these pointers back. Watches read the rows in the order of their positions.
+ * The values of keys are stored in this table, `kv_revisions`, and not in the index. Each row has a position, a number
+ * that rises with each row, and one revision can have many rows. A row points to the previous row of its key, and with
+ * `jump` to a much earlier one (see `jumpTarget`). A read of a past revision starts at the key's newest row, which the
+ * index knows, and follows these pointers back. Watches read the rows in the order of their positions.
  *
  * A large deletion reserves the positions of its rows at once, and later commands write them. Until then it is pending.
  */

@@ -73,11 +73,13 @@ export interface MoveLimits {
 }
 
 /**
- * A deleted key keeps its row until the compaction removes it, because past reads find its history there. In `kv_keys`, every
- * read of the present would have to pass that row. So from `liveRules` on it is in `kv_deleted`. A key has a row in at most one table.
+ * A deleted key keeps its row in the index until the compaction removes it, because a read of the past finds the key's
+ * history through it. If that row were in `kv_keys`, every read of the present would have to pass it. So from
+ * `liveRules` on it is in `kv_deleted`. A key has a row in at most one of the tables.
  *
- * Earlier rules have left deleted keys in `kv_keys`, where they stay valid. Timer commands move them, from the end of the history
- * back to its beginning. Nodes merge at different times, so they move different rows, but they reach the same position with the same command.
+ * Earlier rules have left deleted keys in `kv_keys`, where they stay valid. Timer commands move them, going through the
+ * history from its end back to its beginning. Nodes merge their indexes at different times, so one command may move
+ * different rows on each. But it reaches the same position of the history on all nodes.
  */
 export class KeyTables {
   private readonly sql: AppendedRows;

@@ -30,9 +30,9 @@ export interface DeletionTarget {
 }
 
 /**
- * A deletion of all existing keys of a target whose newest row is before `firstPosition`. Each of them has a reserved
- * position, in the order of the keys. A key that is put again has its newest row after the reserved positions. The
- * positions and the range exclude the rows that steps have written.
+ * A deletion of all existing keys of a target whose newest row is before `firstPosition`. Each of those keys has a
+ * reserved position, in the order of the keys. A key that is put again gets a row after the reserved positions, so the
+ * deletion no longer matches it. As steps write the rows, `firstPosition` and the start of the range move past them.
  */
 export interface PendingDeletion extends DeletionTarget {
   readonly revision: number;
@@ -60,7 +60,7 @@ export interface DeletionBlock {
   readonly keys: KeyRange;
 }
 
-/** A key without its row, and the position of that row. */
+/** A deleted key whose row in the history is not written yet, and the position that is reserved for that row. */
 export interface UnwrittenRow {
   readonly position: number;
   /** The key's newest row. */
@@ -143,7 +143,7 @@ export class PendingDeletions {
     return this.first?.firstPosition ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Adds to the revisions of the deletions after one. */
+  /** Adds `by` to the revision of each deletion whose revision is above `after`. */
   shiftRevisions(after: number, by: number): void {
     this.sql.exec("UPDATE kv_deletions SET revision = revision + ?2 WHERE revision > ?1", after, by);
     this.finder = null;
@@ -325,7 +325,10 @@ export class PendingDeletions {
     return { position, key: this.statesOf(deletion, keys, unwritten.length + 1).at(-1)?.key ?? key };
   }
 
-  /** The key that follows so many between two starts. All keys count that a search for those of the deletion reads. */
+  /**
+   * Returns the key that comes `rows` keys after `start`, if it is before `end`. It counts all keys that a search for
+   * the deletion's keys has to read, including those that it does not delete.
+   */
   private keyAfter({ lease }: PendingDeletion, start: BlockStart, end: BlockStart, rows: number): KeyText | undefined {
     const source = lease === null ? "kv_keys WHERE" : "kv_lease_keys WHERE lease = ?4 AND";
     const statement = `SELECT key FROM ${source} key >= ?1 AND key < ?2 ORDER BY key LIMIT 1 OFFSET ?3`;

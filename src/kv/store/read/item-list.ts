@@ -1,4 +1,4 @@
-/** Holds the items of a result, many of them in their encoded form. */
+/** Holds the items of a result, either as objects or, to save memory in a long list, "packed" in their encoded form. */
 
 import { lazyList } from "../../../bytes/lazy-list.ts";
 import { ByteReader, ByteWriter } from "../../../bytes/records.ts";
@@ -38,7 +38,10 @@ export class ItemList {
     this.offsets.push(byteOffset);
   }
 
-  /** Lets `change` sort or remove items. They are objects meanwhile, but those of no other list are: nothing runs in between. */
+  /**
+   * Lets `change` sort or remove items. Packed items are decoded into objects for that. The call is synchronous, so
+   * only one list takes that memory at a time.
+   */
   rearrange(change: (items: Item[]) => void): void {
     if (this.plain !== null) return change(this.plain);
     const items = [...this.items];

@@ -8,7 +8,7 @@ import { latin1FromBytes } from "../../key-text.ts";
 import { lookUpWork, type Pace, type Steps } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
 
-/** A look-up takes a few statements of its own. */
+/** The work of finding one lease or one time, which takes a few statements of its own. */
 const factWork = 4 * lookUpWork;
 
 /** In the order of the keys. Null if a key did not exist or had no lease, or if its lease was not kept. */
@@ -36,7 +36,8 @@ function leaseOf({ index, history, pastLeases }: StoreParts, { key, revision }: 
   if (!exists(state) || state.lease === noLease) return null;
   const [kept, ttlMs] = [pastLeases.of(state, true), windowMsOf(key)];
   if (kept !== null || ttlMs === undefined) return kept;
-  // The command of a rate limit keeps no past leases. All calls in such a row end within a window of its write.
+  // The command of a rate limit stores no past leases, so one is derived for its key. All calls that the row counts end
+  // within one window after it was written.
   return { ttlMs, expiresAtMs: (history.after(state.position - 1)?.time_ms ?? 0) + ttlMs, isOwn: true };
 }
 

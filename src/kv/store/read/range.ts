@@ -1,8 +1,9 @@
 /**
  * Evaluates ranges as etcd does: count, filter, sort, limit.
  *
- * Queries and transactions both use it. It first selects the states of the wanted keys, which have no values, and only
- * then reads their items. `rangeSteps` chooses the cheapest way to select them for each kind of range.
+ * Queries and transactions both use it. It first selects the states of the wanted keys, which have no values, and then
+ * reads their items. A sort by value has to read the items before it can select. `rangeSteps` chooses the method for
+ * each kind of range.
  *
  * The functions named `…Steps` are generators. A query pauses at their yields, so that the node can do other work, and
  * a command runs them to the end at once. If the result would exceed its `AnswerBudget`, they mark the budget as
@@ -77,7 +78,9 @@ export class RangeMemory {
     this.openBytes = 0;
   }
 
-  /** Makes a new source count here. A copy would slow short reads. */
+  /**
+   * Makes a new source count its memory here. It changes the source in place, because a copy would slow short reads.
+   */
   countIn(source: Source): Source {
     return Object.assign(source, { memory: this });
   }
@@ -90,7 +93,10 @@ export class RangeMemory {
 const maxPlainItems = 1000;
 /** How many items are read before they are packed. */
 const packedTogether = 256;
-/** A sort by value drops the items beyond its limit when it has as many again, or this many. */
+/**
+ * A sort by value with a limit gathers surplus items before it sorts and drops them. It does so when the surplus
+ * reaches the limit, or this number.
+ */
 const maxSurplusItems = 16_384;
 
 /** Evaluates a range at once. If the budget is exceeded afterwards, the result is invalid. */

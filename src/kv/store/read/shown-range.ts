@@ -1,4 +1,10 @@
-/** Evaluates the range of a query as if the private keys that it does not show were missing. */
+/**
+ * Evaluates the range of a query as if the hidden private keys were missing.
+ *
+ * Some of the keys below `_raft/` are hidden from lists (`private-keys.ts`). Removing them from a finished result would
+ * leave a page too short and its count too high. So they are counted first, and the range is read with a limit that is
+ * higher by their number.
+ */
 
 import type { RangeOperation, RangeResult } from "../../model.ts";
 import { isShown, privatePartOf, privateShareOf } from "../../private-keys.ts";
@@ -9,7 +15,10 @@ import { isFiltered, rangeSteps, type Source } from "./range.ts";
 import { slicesWithin } from "./slices.ts";
 import type { Steps } from "../steps.ts";
 
-/** etcd's clients send a range with a limit for each page. If each one read all private keys, a list would take quadratic time. */
+/**
+ * The most private keys that are checked for one page. etcd's clients send a range with a limit for each page, and if
+ * each of those read all private keys, a list would take quadratic time.
+ */
 const maxKeysPerPage = 10_000;
 
 export function* shownRangeSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
@@ -31,7 +40,8 @@ export function* shownRangeSteps(source: Source, operation: RangeOperation, budg
 
 /** Counts the keys of a range that it does not show. */
 function* hiddenSteps({ view, pace }: Source, range: KeyRange, isComplete: boolean): Steps<number> {
-  // The waiters of one name, such as those for permits, have one kind. They are counted often, and are always shown.
+  // A range within the permits or the rate limits of one name has no hidden keys. Such ranges are counted often, so
+  // they are not scanned.
   if (privateShareOf(range) === "none" || isWithinOneKind(range)) return 0;
   let [hidden, read] = [0, 0];
   for (const slice of slicesWithin(view, privatePartOf(range), false)) {

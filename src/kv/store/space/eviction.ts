@@ -32,7 +32,7 @@ const trimLimits = { sessions: 256, commands: 2048, bytes: 4 * 1024 * 1024 } as 
 const minEndedBytes = 256 * 1024;
 /** Checking the sessions reads all their commands, so a full store does not do it for each refusal. */
 const sessionsPauseMs = 1000;
-/** The ends of leases with fewer keys always fit. */
+/** If expired leases have fewer keys than this, even a full store has space for the rows of their deletion. */
 const fewKeys = 32;
 
 export class SpareData {
@@ -49,7 +49,10 @@ export class SpareData {
     this.sessions = sessions;
   }
 
-  /** Old revisions matter less than new writes, whatever the retention says. Idempotency keys and sessions are next. */
+  /**
+   * Returns the next command that frees space, or null. Old revisions are compacted first, whatever the retention says,
+   * because new writes matter more. Idempotency keys and sessions are next.
+   */
   next(isFull: boolean, { timeMs, rules, isInReserve }: LeaderView): CommandBody | null {
     if (this.compaction.isPending) return null;
     const { revision, compactRevision, sizeBytes } = this.parts.meta;

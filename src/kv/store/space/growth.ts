@@ -81,9 +81,10 @@ const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
 /** A remembered result of this size is not worth a refusal. */
 const smallResultBytes = 8192;
 /**
- * In a nearly full store, the remembered result of a deletion may take this part of what it deletes. Clients add
- * idempotency keys by themselves, so their large deletions must pass in the reserve, too. No key is put there. So even
- * if no deletion frees a page, all these results together take less than this part of the store.
+ * A deletion with an idempotency key stores its result, which takes space. In a nearly full store, that result may take
+ * this part of what the command deletes. Clients add idempotency keys automatically, so their large deletions must also
+ * be accepted in the reserve. No key is put while the store is in its reserve. So even if no deletion frees a page, all
+ * these results together take less than this part of the store.
  */
 const rememberedPart = 1 / 128;
 /** How many keys of a deletion are measured. The others are assumed to be like them. */
@@ -274,8 +275,9 @@ export class Growth {
   }
 
   /**
-   * What the next revision lets a compaction delete. While a member runs a release before 0.3.0, the leader can't skip a
-   * revision for that. In a full store the next one must be a write which needs less.
+   * The size of the replaced rows that a compaction can delete only once there is another revision. While a member runs
+   * a release before 0.3.0, the leader can't add an empty revision for that (`reclaim`). A full store must then accept
+   * a write that needs less space than it frees in this way.
    */
   private reclaimableBytes(): number {
     const { meta, history } = this.parts;
@@ -353,7 +355,10 @@ interface DeletedKey {
   readonly valueBytes: number;
 }
 
-/** Measures the first keys of a deletion, and takes the others to be like them. As deleted, the others count without keys and values. */
+/**
+ * Measures the first keys of a deletion, and assumes that the others add as much. For `deletedBytes`, which is a lower
+ * bound, the others count without their keys and values.
+ */
 function deletionOf(states: Iterable<DeletedKey>, count: number): Pick<Forecast, "deletionBytes" | "deletedBytes"> {
   let [sampled, deletionBytes, deletedBytes] = [0, 0, 0];
   for (const { key, valueBytes } of states) {

@@ -1,4 +1,9 @@
-/** Stores the usages of large prefixes, so that a node that starts need not count their keys. */
+/**
+ * Stores the usages of large prefixes, so that a node that starts need not count their keys.
+ *
+ * The usage of a prefix is the number and the size of its keys, which a quota limits. `Usages` keeps it up to date in
+ * memory, and saves it here from time to time.
+ */
 
 import type { Sql } from "../../../state-machine.ts";
 import { type KeyText, latin1FromBytes } from "../../key-text.ts";
@@ -17,8 +22,9 @@ const laterStatement = `SELECT r.key AS key, (r.version > 0) - ifnull(p.version 
   FROM kv_revisions AS r LEFT JOIN kv_revisions AS p ON p.position = r.previous WHERE r.position > ?`;
 
 /**
- * One row has the usages of all these prefixes at a position of the history, and the rows after it give the rest. So a put writes
- * no row of its own for a quota. The row is a cache: nodes write it at different times, and can have different prefixes in it.
+ * One row of `kv_usages` has the usages of all these prefixes at one position of the history. `read` adds the effect of
+ * the history's later rows, so a put need not update the row. It is only a cache: nodes write it at different times,
+ * and can have different prefixes in it.
  */
 export class StoredUsages {
   private readonly sql: Sql;

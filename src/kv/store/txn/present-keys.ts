@@ -42,7 +42,7 @@ interface RowSizes {
 const columns = `k.key AS key, k.position AS position, k.jump AS jump, k.create_revision AS create_revision,
   k.mod_revision AS mod_revision, k.version AS version, k.lease AS lease, k.value_bytes AS value_bytes`;
 const within = "k.key >= ? AND k.key < ?";
-/** With the positions in the rows to leave out. */
+/** Leaves out the outdated rows. Its parameter is `replaced`, as JSON. */
 const isIncluded = "k.position NOT IN (SELECT value FROM json_each(?))";
 const filters = `k.mod_revision >= ? AND k.mod_revision <= ? AND k.create_revision >= ? AND k.create_revision <= ?`;
 const numberedFilters = "k.mod_revision BETWEEN ?6 AND ?7 AND k.create_revision BETWEEN ?8 AND ?9";

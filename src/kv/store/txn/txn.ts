@@ -79,7 +79,8 @@ export function planTxn(
   { rules, origin }: Pick<CommandContext, "rules" | "origin">,
 ): TxnPlan | StoreRefusal {
   const isExact = supports(rules, "exactLimits");
-  // To count for a quota can take one pass over the keys, and a put under a pending deletion another.
+  // A write of one key normally needs no check of its work. But counting for a quota can take one pass over the keys,
+  // and a put of a key that a pending deletion has deleted can take another.
   const mayPassTwice = isExact && (origin?.quota ?? null) !== null && !parts.pending.isEmpty;
   const isPlain = isOneKey(txn) && !mayPassTwice;
   const invalid = (isExact && !isPlain ? refuseShape(txn, parts.maxReadKeys) : null) ?? refuseTxn(txn);
