@@ -27,13 +27,16 @@ export interface Definition {
   readonly table: string;
   /** The text after the name in `CREATE TABLE`. */
   readonly definition: string;
-  /** The statements to run when all tables have their rows. They create its indexes, and for the last table all the rest. */
+  /**
+   * The statements to run when all tables have their rows. They create this table's indexes. Those of the last table
+   * also create the views, the triggers and the virtual tables, and set the counters of `AUTOINCREMENT`.
+   */
   readonly indexes: readonly string[];
 }
 
 export interface ForeignKey {
   readonly child: string;
-  /** As SQLite compares names. */
+  /** The parent's name in lower case (`folded`), because SQLite ignores the case of names. */
   readonly parent: string;
   readonly from: readonly string[];
   /** Empty for the primary key. */
@@ -68,8 +71,8 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
 }
 
 /**
- * The options that matter here, in the order of FTS5. It accepts any beginning of an option's name, and takes it for
- * the first option that begins so.
+ * The options of FTS5 that matter here, in the order in which FTS5 tests them. It accepts any abbreviation of an
+ * option's name, and takes it for the first option that begins with it.
  */
 const options = ["content", "content_rowid", "columnsize"] as const;
 
@@ -178,7 +181,10 @@ export function backwardKeys(sql: Sql, ordered: readonly { readonly table: strin
   );
 }
 
-/** Runs `work`, which fills or empties the parents of these keys. For each row SQLite searches the children, so they have an index meanwhile. */
+/**
+ * Runs `work`, which fills or empties the parent tables of these foreign keys. For each row of a parent, SQLite
+ * searches the child table. So a child without a suitable index gets one until `work` has ended.
+ */
 export function withKeyIndexes<Result>(sql: Sql, keys: readonly ForeignKey[], work: () => Result): Result {
   const { before, after } = keyIndexes(sql, keys);
   for (const statement of before) sql.exec(statement);

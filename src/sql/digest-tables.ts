@@ -13,7 +13,10 @@ import type { Value } from "./insert-rows.ts";
 import { RowHash } from "./row-hash.ts";
 import { quoted } from "./table-shape.ts";
 
-/** Adds what else belongs to some rows of a table. */
+/**
+ * Lets a state machine add further values to the hash that belong to these rows, such as their entries in its own
+ * index.
+ */
 export type AddRelated = (hash: RowHash, table: string, rows: readonly SqlRow[]) => void;
 
 type KeyValue = Exclude<Exact, RawText | null>;
@@ -69,7 +72,10 @@ export function digestRows(
   return digestShapes(sql, readShapes(sql, tables), from, maxWork, addRelated);
 }
 
-/** The same for a caller that knows when its tables change. To read their columns takes longer than the rows of small ones. */
+/**
+ * The same for a caller that caches the shapes, because it knows when its tables change. For small tables, reading the
+ * columns takes longer than reading the rows.
+ */
 export function digestShapes(
   sql: Sql,
   shapes: readonly Shape[],

@@ -21,7 +21,10 @@ const nodeTables = [
   "staging",
   "state",
 ];
-/** A node derives these tables, views and triggers from those of its state machine. */
+/**
+ * A node creates helper tables, views and triggers for the tables of its state machine. Their names begin with `raft_`,
+ * one of these words and `_`.
+ */
 const derived = ["cursor", "cut", "staged", "watch"];
 /** The tables and indexes in which the library keeps a replicated object's values, schedules, effects and the like. */
 const parts = [
@@ -51,7 +54,7 @@ const prefixes = [...derived.map((name) => `raft_${name}_`), ...platformPrefixes
 const local = new RegExp(`^(?:(?:${localNames.join("|")})$|${prefixes.join("|")})`, "i");
 const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
-/** The results of calls, which `exactlyOnce` keeps there too. */
+/** The table with the remembered results of a replicated object's calls. `exactlyOnce` keeps its results there too. */
 export const keptResultsTable = "replicated_calls";
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
@@ -61,8 +64,8 @@ export const triggerPrefix = "raft_watch_on_";
  */
 export const exportPrefix = `${triggerPrefix}export_`;
 /**
- * The table in which triggers note the keys of the rows that a class changes. They do so only while it has a first row,
- * which is only within a transaction that is undone afterwards.
+ * The table in which triggers note the keys of the rows that a class changes. The triggers write only while the table
+ * has a first row. That row exists only within a transaction that is undone afterwards.
  */
 export const notesTable = "raft_watch_notes";
 const noteKeys = Array.from({ length: 32 }, (_, at) => `k${at}`);
@@ -90,7 +93,10 @@ export function isOwnNameIn(column: string): string {
   return `(${column} IN (${names.map((name) => `'${name}'`).join(", ")}) OR ${patterns.join(" OR ")})`;
 }
 
-/** The functions by which the library learns about tables. A test compares them with the source. */
+/**
+ * Matches the table-valued functions of SQLite with which the library inspects tables. A test compares them with the
+ * source.
+ */
 const pragmas =
   /^pragma_(?:foreign_key_(?:check|list)|index_(?:x?info|list)|optimize|quick_check|table_(?:x?info|list))$/i;
 

@@ -3,7 +3,8 @@
  *
  * A node sends its tables to a peer in pages, each with blocks of rows from one or more tables. Every value has a tag
  * for its type, so that large integers and invalid UTF-8 arrive unchanged (`Exact`). `SqlSnapshots` writes and reads
- * the pages, and nodes of different releases exchange them.
+ * the pages, and nodes of different releases exchange them. The copies of an object's tables (`replicated/transfer`)
+ * use the same encoding.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";

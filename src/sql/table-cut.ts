@@ -40,9 +40,10 @@ const maxRows = 1024;
 const pageBytes = 4096;
 
 /**
- * Before a row is first changed, triggers save it into a side table. So any statement may write to the table and the
- * cut stays complete. Without a cut nothing is written or looked up. A row inserted after the cut is marked there as
- * absent. Rows up to the cursor were already read, and are no longer saved.
+ * Before a row is first changed, triggers save it into a side table. So any statement may write to the table, and the
+ * cut stays complete. A row that is inserted after the cut was opened is marked as absent in the side table. Rows up to
+ * the cursor were already read, and are no longer saved. While no cut is open there are no triggers, so writes cost
+ * nothing extra.
  *
  * SQLite applies the conflict clause of the statement that fires a trigger to the statements of the trigger (its
  * documentation of `CREATE TRIGGER`). So the triggers check before they write, instead of using a conflict clause of
@@ -64,8 +65,8 @@ export class TableCut {
   private likelyRows = maxRows;
 
   /**
-   * @param isBare whether the table stays as it is. Such a cut is only read and advanced, and stores nothing
-   * @param prefix of the names of all that it adds to the database
+   * @param isBare whether the table does not change while it is read. Such a cut needs no triggers, and stores nothing
+   * @param prefix begins the names of the tables and triggers that the cut adds to the database
    */
   constructor(sql: Sql, shape: TableShape, isBare = false, prefix = "raft_") {
     this.prefix = prefix;

@@ -127,8 +127,9 @@ export function compareKey(
 }
 
 /**
- * Returns a statement that each trigger before an update needs, or nothing if the table has no generated column. With such a trigger
- * SQLite computes those from null for each unchanged column that none mentions. That gives other values, and can fail.
+ * Returns a statement that mentions all columns, or nothing if the table has no generated column. A trigger before an
+ * update needs it. If a table has such a trigger, SQLite computes the generated columns with null for each unchanged
+ * column that no trigger mentions. That gives other values, and can fail.
  */
 export function mentionOfRow(sql: Sql, table: string): string {
   const all = sql.exec<Column>("SELECT name, hidden FROM pragma_table_xinfo(?)", table).toArray();

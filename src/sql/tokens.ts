@@ -1,9 +1,9 @@
 /**
  * Divides the text of SQL into tokens, as SQLite does.
  *
- * SQLite's pragmas do not reveal everything about a definition or a statement, such as its foreign keys or the
- * expressions of an index. A regular expression on the text would be misled by strings, quoted names and comments. So
- * the code that inspects a user's SQL searches these tokens instead.
+ * SQLite's pragmas do not reveal everything about a definition or a statement, such as the expressions of an index or
+ * the options of a virtual table. A regular expression on the text would be misled by strings, quoted names and
+ * comments. So the code that inspects a user's SQL searches these tokens instead.
  */
 
 export interface Token {
