@@ -22,7 +22,10 @@ interface ShownCost extends Readonly<Record<"spent" | "month" | "plain_object_mo
 export const spentColumns = ["Item", "Counted", "Spent this month"] as const;
 export const costColumns = [...spentColumns, "30 days at this rate", "One plain object"] as const;
 
-/** The first minutes of a group are mostly its setup, and somebody looking at it. */
+/**
+ * A forecast needs counts over this long, because the requests of a group's first minutes are mostly its setup and an
+ * operator's first look at it.
+ */
 const minForecastMs = 3_600_000;
 export const noForecast = "A forecast needs an hour of counts.";
 

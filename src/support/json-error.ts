@@ -1,8 +1,8 @@
 /**
  * Finds the first syntax error in a text that is not valid JSON, for the message to its author.
  *
- * The API calls this only after `JSON.parse` has failed. The scanner reads the text again, and names the line, the
- * column and the likely cause, such as a trailing comma, a comment or curly quotes.
+ * The APIs and raftctl call this after `JSON.parse` has failed. The scanner reads the text again, and names the line,
+ * the column and the likely cause, such as a trailing comma, a comment or curly quotes.
  */
 
 const space = /[ \t\r\n]*/y;

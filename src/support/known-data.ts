@@ -3,11 +3,13 @@
 import { BoundedMap } from "./bounded-map.ts";
 
 /**
- * In Cloudflare's vitest plugin, `reset()` empties all objects without notifying the isolate, so a test would see the data of the
- * previous one. Each cache of stored data asks this function. Leaders and members are only hints, which the nodes correct.
- * Registrations of groups and names stay remembered: they run in the background, so a repeated one could write after the reset.
+ * Returns false in Cloudflare's vitest plugin. There `reset()` empties all objects without notifying the isolate, so a
+ * cache of stored data would show a test the data of the previous test. Such caches therefore ask this function.
  *
- * Vitest documents the variable. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01).
+ * Two kinds of knowledge are remembered anyway. Leaders and members are only hints, which the nodes correct.
+ * Registrations of groups and names run in the background, so a repeated registration could write after the reset.
+ *
+ * Vitest documents `VITEST_POOL_ID`. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01).
  */
 export function mayRememberData(): boolean {
   const { process, navigator } = globalThis as {
@@ -18,8 +20,9 @@ export function mayRememberData(): boolean {
 }
 
 /**
- * The ids of the nodes that have started in the plugin since the last reset, which must find them also when they have left memory.
- * The list is a global, because the plugin can load the library's modules again while the nodes keep their data.
+ * Returns the ids of the nodes that have started in the plugin since the last reset. The next reset needs them to find
+ * the nodes that have left memory. The map is a global, because the plugin can load the library's modules again while
+ * the nodes keep their data.
  */
 export function nodesToReset(): Map<string, unknown> {
   const globals = globalThis as Record<symbol, Map<string, unknown> | undefined>;

@@ -15,7 +15,10 @@ const laneBytes = 16 * 1024;
  * less.
  */
 const maxLoad = 0.25;
-/** How long the lanes count at most, because the platform can end a request without running its `finally`. */
+/**
+ * The lanes' memory stays reserved for at most this long, because the platform can end a request without running its
+ * cleanup.
+ */
 const maxReservedMs = 60_000;
 
 interface LaneOptions {

@@ -99,7 +99,10 @@ const rules = {
   /** Messages of watches whose changes a compaction deletes before they are sent. A refused watch falls behind. */
   heldEvents: { policy: "refuse", floorMiB: 0.5, capMiB: 12 },
 
-  /** Open calls for a status or a quorum read, of which a request makes several at once. No further search begins. */
+  /**
+   * Open calls for a status or a quorum read, of which a request makes several at once. While the pool is full, no
+   * further search begins.
+   */
   searches: { policy: "shrink", floorMiB: 1, capMiB: 24 },
   /** Calls that may be in the queues of nodes. Each node gets fewer at a time. */
   queuedCalls: { policy: "shrink", floorMiB: 1, capMiB: 8 },

@@ -4,14 +4,14 @@
  * An isolate has 128 MB, and the platform resets it with all its requests and objects if they exceed that. JavaScript
  * can't ask how much is in use. So code estimates what a piece of work will take, and first reserves a share of that
  * size. Each share belongs to the pool of its use, such as `bodies` or `answers` (`memory-pools.ts`). The platform can
- * end a request without running its cleanup, so a share lapses unless its owner renews it. Most callers only need
- * `withShare`.
+ * end a request without running its cleanup, so a share lapses unless its owner renews it. `withShare` takes, renews
+ * and releases a share for one piece of work.
  *
  * docs/internals/memory.md has the rules, and the large items that are not counted. These small ones are not counted
- * either: the fixed part of a node's WebSockets, the cron trigger's one backup at a time, the descriptions of a class's
- * tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids, the leaders of up to 10,000 groups at
- * 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an unread watch over server-sent events, and
- * the few responses that wait in a stream of etcd's API.
+ * either: the fixed part of a node's WebSockets, the buffers of the cron trigger's backups, the descriptions of a
+ * class's tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids, the leaders of up to 10,000
+ * groups at 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an unread watch over server-sent
+ * events, and the few responses that wait in a stream of etcd's API.
  */
 
 import { budgetMiB, type MemoryUse, type PoolRule, poolRules } from "./memory-pools.ts";
@@ -110,7 +110,10 @@ export function watchBytesFor(kind: keyof typeof watchBytes, keyBytes: number): 
   return watchBytes[kind] + 6 * Math.max(0, keyBytes - 64);
 }
 
-/** Watches stay for hours, so they are renewed less often. */
+/**
+ * How long an open request or watch counts without a renewal (`Slots`). Watches stay for hours, so they are renewed
+ * less often.
+ */
 const slotLeaseMs = { requests: 10_000, watches: 30_000 } as const;
 
 /**
@@ -262,7 +265,10 @@ export class Share {
     this.timer = setTimeout(renew, renewalMs);
   }
 
-  /** Declares that one request or object keeps and releases this share. The timers are its own, so `release` cancels the billed one. */
+  /**
+   * Declares that the same request or object keeps and releases this share. `release` can then cancel the timer of the
+   * renewals, for which an object would otherwise be billed.
+   */
   withinObject(): this {
     this.isOfObject = true;
     return this;
@@ -307,9 +313,10 @@ export class Share {
   }
 
   /**
-   * Like `take`, for empty shares of about one size whose owners ask only now and then. Older ones that wait get room left for them.
+   * Like `take`, but returns at once. It is for empty shares of about equal size, whose owners ask only now and then.
+   * It leaves enough memory for the older shares that wait.
    *
-   * @param withinMs a refused share keeps its place for this long
+   * @param withinMs a refused share keeps its queue position for this long
    */
   tryTake(bytes: number, withinMs: number): boolean {
     const ahead = this.queue();

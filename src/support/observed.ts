@@ -2,9 +2,10 @@
  * The behaviour of the runtime that this library uses although the platform does not document it.
  *
  * Cloudflare updates the runtime under running Workers, so any of this can change without notice. It is therefore
- * collected here, and correctness must never depend on it. Each use may only gain speed or the length of a stream, and
- * its comment says what a change would cost. `test/workerd/observed.test.ts` tests each, and `raftctl check` probes
- * them in a deployment.
+ * collected here, and correctness must never depend on it. A use may only gain speed or the length of a stream, and its
+ * comment says what a change would cost. `test/workerd/observed.test.ts` tests those uses, and `raftctl check` probes
+ * the ones that gain speed in a deployment. The module also reads the compatibility flags that the library has to
+ * follow.
  */
 
 import { settlesAtOnce } from "./time.ts";
@@ -72,7 +73,7 @@ export function knownLength(stream: ReadableStream): number | null | undefined {
 
 const runtime = globalThis as { readonly Cloudflare?: { readonly compatibilityFlags?: Record<string, boolean> } };
 
-/** Whether the platform aborts the signal of a request whose client has left. Without the list of flags, it is taken to. */
+/** Whether the platform aborts the signal of a request whose client has left. Without the list of flags, it is true. */
 export const abortsRequests = runtime.Cloudflare?.compatibilityFlags?.["enable_request_signal"] !== false;
 
 /** False before the compatibility date 2026-02-24, and with `delete_all_preserves_alarm`. Without the list of flags, it is true. */

@@ -11,7 +11,7 @@
 const valueBytes = 16;
 /** An empty object or list in the heap, with the reference to it. */
 export const objectBytes = 64;
-/** The same for a text or an array of bytes, which each become such an array. */
+/** The same for a string or an array of bytes. A string counts alike, because it is encoded into such an array. */
 const arrayBytes = 100;
 
 /**
@@ -37,7 +37,10 @@ export interface Size {
   readonly isExcessive: boolean;
 }
 
-/** An object counts each time that it occurs, as in a copy or in JSON, except within itself. The holes of a list count, too. */
+/**
+ * Estimates the size of an argument. An object that is referenced several times counts each time, as in a copy or in
+ * JSON, but a cycle is not followed. The holes of a list count too.
+ */
 export function measure(argument: unknown, maxBytes: number = maxArgument.bytes): Size {
   const size = { bytes: 0, shapeBytes: 0 };
   const [outer, buffers] = [new Set<object>(), new Set<ArrayBufferLike>()];

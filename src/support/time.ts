@@ -16,7 +16,10 @@ export async function settlesAtOnce(promise: Promise<unknown>, microtasks = 64):
   return state.isSettled;
 }
 
-/** Waits for `work`, but no longer than this. Returns undefined then. It leaves no timer, for the reason of `withTimeout`. */
+/**
+ * Waits for `work`, and returns undefined if it takes longer than `durationMs`. It cancels its timer, because an object
+ * is billed while it has one.
+ */
 export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: number): Promise<Result | undefined> {
   let end: (nothing: undefined) => void;
   const late = new Promise<undefined>((resolve) => void (end = resolve));
@@ -43,8 +46,9 @@ export async function awaitOrThrow<Result>(
 }
 
 /**
- * Like `AbortSignal.timeout`, whose timer can't be canceled. An object is billed while it has a timer (Durable Objects docs,
- * lifecycle, 2026-12). The timeout ends with `work`, which therefore has to read the body of a response.
+ * Runs `work` with a signal that aborts after the timeout. The timer of `AbortSignal.timeout` can't be canceled, and an
+ * object is billed while it has a timer (Durable Objects docs, lifecycle, 2026-12). This timer ends with `work`, so
+ * `work` must also read the body of a response.
  */
 export async function withTimeout<Result>(
   timeoutMs: number,

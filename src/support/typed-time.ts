@@ -2,7 +2,10 @@
 
 const moment = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)$/;
 
-/** Returns RFC 3339. The text is local time unless it has an offset. `Date` alone finds a day in "rev 5" and in February 31. */
+/**
+ * Returns the time in RFC 3339, or undefined for an invalid text. The text is local time unless it has an offset.
+ * `Date` alone would accept "rev 5" and February 31.
+ */
 export function timeIn(text: string): string | undefined {
   const [, day = "", clock = ""] = moment.exec(text.trim()) ?? [];
   const time = new Date(`${day}T${clock}`);
