@@ -6,7 +6,10 @@ const base64Url = /^[A-Za-z0-9_-]*$/;
 const [lineFeed, carriageReturn, plus, minus, slash, underscore] = [0x0a, 0x0d, 0x2b, 0x2d, 0x2f, 0x5f];
 /** The form that most encoders write. */
 const usual = /^[A-Za-z0-9+/]*={0,2}$/;
-/** The last characters that leave no bits behind the last byte, by the number of characters after groups of four. */
+/**
+ * The last character of base64 can have unused bits, which encoders set to zero. These are the characters for which
+ * they are zero, by the length of the text modulo 4.
+ */
 const lastCharacters = ["", "", "AQgw", "AEIMQUYcgkosw048"] as const;
 
 /** Workers have these methods since V8 14, and Node.js 24 does not. They are about fifty times as fast as `btoa`. */
@@ -60,7 +63,10 @@ export function decodeBase64(text: string): Uint8Array | undefined {
   return decodeBase64Url(unpadded);
 }
 
-/** Without line ends. `replaceAll` would take some fifty bytes of memory for each match. */
+/**
+ * Converts a text to the URL alphabet, and removes its line ends. `replaceAll` would take some fifty bytes of memory
+ * for each match.
+ */
 function inUrlAlphabet(text: string): string {
   const codes = new TextEncoder().encode(text);
   let length = 0;
@@ -73,7 +79,10 @@ function inUrlAlphabet(text: string): string {
   return new TextDecoder("utf-8", { fatal: false, ignoreBOM: true }).decode(codes.subarray(0, length));
 }
 
-/** No encoder leaves bits behind the last byte, so a text that does is plain text, or was cut. */
+/**
+ * Whether the unused bits of the last character are zero. Encoders write them so, and any other text is plain text or
+ * was truncated.
+ */
 function endsWithByte(text: string): boolean {
   const rest = text.length % 4;
   return rest === 0 || (lastCharacters[rest] ?? "").includes(text.at(-1) ?? "?");

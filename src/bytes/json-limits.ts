@@ -2,9 +2,9 @@
  * Checks the shape of JSON before it is parsed, because a parsed value can take fifty times the memory of its text.
  *
  * A request body within the limit of bytes can still exhaust the isolate's memory or block it for seconds, for example
- * with millions of empty arrays. So the API calls `jsonExcess` before `JSON.parse`. It scans the text once, and counts
- * the values, the depth, the members and the digits. Shapes that cost V8 more than usual count as several values.
- * Metadata is the field `metadata` of a request, which is the only place where users choose the names.
+ * with millions of empty arrays. So the API calls `jsonExcess` before `JSON.parse`. It scans the text, and counts the
+ * values, the depth, the members and the digits. Shapes that cost V8 more than usual count as several values. Metadata
+ * is the field `metadata` of a request, in which users choose the names of members freely.
  */
 
 import { stringEnd } from "./repeated-name.ts";
@@ -59,7 +59,7 @@ export function jsonExcess(text: string): string | undefined {
   /** The members so far of each enclosing value. */
   const outer: number[] = [];
   let [values, members, digits, stringAt, stringEndAt] = [1 + numberedValues(text), 0, 0, 0, -1];
-  /** Where the metadata began that the search is in. */
+  /** While the scan is inside metadata: the depth and the count of values at its start. */
   let metadata: { readonly depth: number; readonly values: number } | null = null;
   let hasLongMetadata = false;
   const names = new Set<string>();

@@ -55,7 +55,7 @@ export class PartsReader {
    * first wait until there is memory for it.
    */
   openBytes = 0;
-  /** The last one that was read. */
+  /** The last note that was read (`encodeNote`). */
   note: number | null = null;
   private isInNote = false;
   private readonly maxPartBytes: number;
