@@ -49,11 +49,11 @@ const dayMs = 86_400_000;
 const maxExpired = 500;
 
 /**
- * Returns the new backup, or null if the group has no object to back up. Returns the error of a failed backup, whose
- * failure then has replaced the notices in the bucket. Throws if that has failed too, and leaves them.
+ * Returns the new backup, or null if the group has no object to back up. If the backup fails, it stores a failure in
+ * place of the notices, and returns the error. If the failure can't be stored either, it throws, and the notices stay.
  *
- * A bucket lock takes the new file, but can refuse the entry and keep the notices. The backup can be restored all the
- * same, so it is returned, and a failure reports the lock.
+ * Under a bucket lock the new file can be stored, but the registry's entry may not be overwritten, nor the notices
+ * deleted. The backup can still be restored, so it is returned, and a stored failure reports the lock.
  */
 export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
   const { registry, target } = job;
@@ -74,7 +74,8 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
     return backup;
   } catch (error) {
     const failure = error instanceof Error ? error : new Error(thrownText(error));
-    // The notices stay. If that export is a backup, it deletes those that it covers.
+    // Another export of the object is running, so the notices stay. If that export is a backup, it deletes the notices
+    // that it covers.
     if (failure.message === otherExportText) return failure;
     if (isLocked(failure)) {
       if (job.meetsLock !== true) await registry.addFailure(group, failure.message);
@@ -114,12 +115,14 @@ async function list(
 ): Promise<void> {
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
   await registry.register({ group: target.group, name, ...id, state: "present", lastBackup, round });
-  // A restore is about to read one of the others. Locked backups expire after their lock.
+  // No backup is deleted before a restore, which is about to read one of them. A locked backup is deleted once its lock
+  // has ended.
   if (reason !== "before_restore") await deleteExpired(registry, target);
 }
 
 /**
- * From this command on, a write sends a new notice. So the export has all writes that the earlier notices stand for.
+ * Sends the object the command that begins a backup. From that command on, a write sends a new notice. So the export
+ * has all writes that the earlier notices stand for.
  *
  * @param done receives the key of the object's own last notice
  */

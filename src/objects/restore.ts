@@ -45,7 +45,8 @@ export async function chooseBackup(
   const own = early.find((one) => one.registry === registry.id);
   if (own !== undefined) return own;
   const inherited = early.filter((one) => predecessors.includes(one.registry));
-  // After several moves, all deployments but the first have restored the object from another, and the newest backup applies.
+  // Several predecessors may have a backup. If the object has moved from each to the next, all but the first have
+  // inherited it, and the newest backup applies. If more than one has not, their objects are unrelated.
   let origins = 0;
   for (const earlier of new Set(inherited.map((one) => one.registry))) {
     if (!(await new Registry(registry.bucket, earlier).hasInherited(group))) origins += 1;
@@ -123,7 +124,10 @@ async function saveForUndo(
   return isRepeat ? first : await backUpNow(found, target, "before_restore");
 }
 
-/** Programs may have stored the ids that earlier deployments gave to the name, and the index of ids has no backup. */
+/**
+ * Records that the object has the data of another deployment. It also adds the ids that earlier deployments gave to its
+ * name to the index of ids, because programs may have stored those ids, and that index has no backup.
+ */
 async function inherit(
   { registry }: ObjectClass,
   target: Target,

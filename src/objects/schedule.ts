@@ -62,7 +62,8 @@ export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<
     while (waiting.size > 0) {
       for (const run of waiting) {
         if (Date.now() - firedMs >= maxRunMs) return;
-        // An object that fails can take a whole timeout, so only one lane begins with those.
+        // Only one lane begins with the objects whose last backup failed, because each of them can take a whole
+        // timeout.
         if (!(await run.backUpNext(lane === 0, admit))) waiting.delete(run);
       }
     }
