@@ -1,4 +1,7 @@
-/** Reads a table of settings by one rule for each field, from which its names, checks and type follow. */
+/**
+ * Reads a table of settings, given one rule for each field, from which the allowed names, the checks and the type
+ * follow.
+ */
 
 import { isObject } from "../protocol/json.ts";
 import { settingError, warnOfUnknown } from "./setting-error.ts";

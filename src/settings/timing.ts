@@ -57,7 +57,10 @@ export interface Timing {
   readonly maxClockDriftMs?: number;
 }
 
-/** What all profiles share. It has no lease reads, because the clocks of Cloudflare's network lag by seconds. */
+/**
+ * The options that both built-in profiles share. Lease reads are off, because the clocks of Cloudflare's network lag by
+ * seconds.
+ */
 export const deployedProtocol = { keepLeader: true, quorumReads: true, repeatWrites: true } as const;
 
 export const profiles = {
