@@ -29,7 +29,7 @@ export type FieldRules<Part> = { readonly [Name in FieldName<Part>]: Row<FieldVa
 
 const span = { key: original, rangeEnd: original };
 
-const commandFields: FieldRules<Omit<Command, "body">> = {
+export const commandFields: FieldRules<Omit<Command, "body">> = {
   idempotency: [original, { key: original, fingerprint: original, session: original }],
   origin: [
     "origins",
@@ -41,10 +41,10 @@ const commandFields: FieldRules<Omit<Command, "body">> = {
   hasId: "commandIds",
 };
 
-const compareFields: FieldRules<Compare> = { ...span, result: original, target: original, operand: original };
+export const compareFields: FieldRules<Compare> = { ...span, result: original, target: original, operand: original };
 
 /** The row `kind` has the capability that the whole command or operation needs. */
-const fieldsByKind: { readonly [Part in CommandBody | Operation as Part["kind"]]: FieldRules<Part> } = {
+export const fieldsByKind: { readonly [Part in CommandBody | Operation as Part["kind"]]: FieldRules<Part> } = {
   range: {
     kind: original,
     ...span,

@@ -1,10 +1,10 @@
 /** Tests which rules allow each command, and that a field without its rules does not compile. */
 
 import { expect, expectTypeOf, test } from "vitest";
-import { type FieldRules, rulesAllow } from "../../src/kv/capabilities.ts";
+import { commandFields, compareFields, type FieldRules, fieldsByKind, rulesAllow } from "../../src/kv/capabilities.ts";
 import { maxValueBytes } from "../../src/kv/limits.ts";
 import type { Command, CommandBody } from "../../src/kv/model.ts";
-import { newestRules, since } from "../../src/kv/rules.ts";
+import { type Capability, newestRules, since } from "../../src/kv/rules.ts";
 import { bytes, increment, put, range, remove, txn } from "./store/requests.ts";
 
 const plain = txn([put("a", "1"), range("a"), remove("b"), increment("c", "1")]);
@@ -41,6 +41,24 @@ test.each<[string, number, CommandBody, Partial<Command>?]>([
 
 test("newestRules has every capability, because the store checks no command under those rules", () => {
   expect(newestRules).toBe(Math.max(...Object.values(since)));
+});
+
+/** The first rules that allow each field of a table. A field needs at least the rules of its kind, and of the object around it. */
+function firstRulesIn(table: object, outer = 0): number[] {
+  const rulesOf = (need: Capability | null): number => (need === null ? 0 : since[need]);
+  const least = Math.max(outer, rulesOf(Reflect.get(table, "kind") ?? null));
+  return Object.values(table).flatMap((row) => {
+    const [need, inner = {}] = Array.isArray(row) ? row : [row];
+    const rules = Math.max(least, rulesOf(need));
+    return [rules, ...firstRulesIn(inner, rules)];
+  });
+}
+
+// The compiler accepts any capability in a row. Released nodes have its rules, but can't decode a field that was added later.
+test("a new field needs new rules: released rules allow no more fields than when they were released", () => {
+  const all = [commandFields, compareFields, ...Object.values(fieldsByKind)].flatMap((table) => firstRulesIn(table));
+  const released = [56, 0, 0, 0, 10, 1, 16, 0, 8, 1];
+  expect(released.map((_, rules) => all.filter((first) => first === rules).length)).toEqual(released);
 });
 
 // The compiler checks these, in `npm run check`.
