@@ -25,7 +25,10 @@ export interface MovableOptions {
   readonly to: string;
 }
 
-/** RPC reaches only names that are strings. */
+/**
+ * The key of the method that routes all calls. It is a symbol so that callers can't reach it: RPC exposes only string
+ * names.
+ */
 const dispatch = Symbol("dispatch");
 
 /** The object that the platform constructs. It passes each event to the plain class or to the replicated object. */
@@ -44,7 +47,10 @@ class Movable extends DurableObject<object> {
     void ctx.blockConcurrencyWhile(() => this.#mover.start());
   }
 
-  /** See `OldObject`. */
+  /**
+   * Moves this object at a caller's request, and returns the replicated object's name, or null if the plain one serves.
+   * See `OldObject`.
+   */
   async $move(request: MoveRequest): Promise<string | null> {
     await this.#mover.move(request);
     return this.#mover.destination ?? null;
@@ -94,7 +100,10 @@ class Movable extends DurableObject<object> {
     else unlessClosed(() => socket.close(...reconnect));
   }
 
-  /** A call that the replicated object refuses starts here again. */
+  /**
+   * Returns a stub of the replicated object. If that object refuses a call as absent, the call is routed through this
+   * object again.
+   */
   #stubOf(name: string, id?: DurableObjectId): ReturnType<typeof stubOf> {
     const route: Route = (call) =>
       unlessAbsent(call.send(true), () => this.#mover.refused().then(() => call.toPlain(this)));

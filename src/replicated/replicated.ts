@@ -58,7 +58,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #host: ClassHost;
 
   /**
-   * The object that the platform constructs only takes its events. Its host constructs those that run the calls.
+   * The object that the platform constructs only receives the platform's events. Its `ClassHost` constructs the
+   * instances that run the methods.
+   *
    * @hidden
    */
   constructor(ctx: DurableObjectState, env: Environment) {

@@ -21,11 +21,13 @@ export function isLongFor(free: FreeSpace | undefined, logBytes: number): boolea
 }
 
 /**
- * A committed entry that no node can store would stop all of them, and no deletion could pass it. So a method that
- * would enlarge the object beyond 95% is undone, and one of `deletes` beyond 97%. A schedule is retried at least once a
- * minute instead, and later ones wait behind it. From 97% on no effect is sent, because its result could not be stored.
- * The record of a method that enlarges no table can briefly exceed `maxBytes` by 32 MB, so a limit below 1 GB relies on
- * a larger disk.
+ * Checks that each command of a batch fits. A committed entry that no node can store would stop all nodes, and even a
+ * later deletion could not be applied. So a method that would enlarge the object beyond 95% of its limit is undone. For
+ * a method that the class lists in `deletes`, the threshold is 97%.
+ *
+ * A scheduled method that does not fit is retried at least once a minute, and later schedules wait behind it. From 97%
+ * on no effect is sent, because its result could not be stored. The record of a method that enlarges no table can
+ * briefly exceed `maxBytes` by 32 MB, so a limit below 1 GB relies on a larger disk.
  */
 export class SpaceCheck {
   /** How many runs it has refused. */
@@ -70,7 +72,7 @@ export class SpaceCheck {
     const isDeletion = this.object.deletes.includes(method);
     const logBytes = this.earlierLogBytes + recordBytes + resultBytes;
     const enlarges = storedBytes + Math.max(0, resultBytes - smallBytes) > this.before.command;
-    // A long record is in the log, and in pieces until it is complete.
+    // A long record of changes takes space twice: in the log, and as stored pieces until its last piece has arrived.
     const peakBytes = logBytes + Math.max(recordBytes, storedBytes + resultBytes - this.before.batch);
     // A configured limit must not keep an object from shrinking. It can even be lowered below the size.
     if (!free.isDiskLimit && (!enlarges || (isDeletion && free.toLimit < 0))) return true;

@@ -16,7 +16,7 @@ import { real } from "../sandbox/deferred-calls.ts";
 export interface Home {
   /** See `namespaceId`. */
   readonly id: string;
-  /** Its name at that time. */
+  /** The name of the class's binding at the time of the move. */
   readonly binding: string;
 }
 
@@ -37,7 +37,10 @@ export class Bindings {
     return { id: namespaceId(this.namespaceOf()), binding: this.to };
   }
 
-  /** By default that of `to`. A wrong `to` fails only the move, and the object goes on serving. */
+  /**
+   * Returns the namespace of `home`, or without one the namespace that the option `to` names. A wrong `to` fails only
+   * the move, and the object goes on serving.
+   */
   namespaceOf(home?: Home): DurableObjectNamespace {
     const name = home === undefined ? this.to : this.nameOf(home);
     const namespace = this.find(name);
@@ -48,7 +51,10 @@ export class Bindings {
     throw new TypeError(`movable() names ${name}, its own binding. Set "to" to the binding of the replicated class.`);
   }
 
-  /** `RAFT_MOVE_BACK` can name either side. */
+  /**
+   * Whether `RAFT_MOVE_BACK` asks for a move back. It can list the binding of the plain class or of the replicated
+   * class.
+   */
   movesBack(home?: Home): boolean {
     return movingBack(this.env).some(
       (name) => name === this.to || (home !== undefined && this.binds(name, home.id)) || this.isOwn(name),

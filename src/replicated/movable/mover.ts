@@ -101,7 +101,7 @@ export class Mover {
     return this.host.bindings.namespaceOf(this.departure.home);
   }
 
-  /** Use it only without a `destination`. */
+  /** The instance of the user's plain class, constructed on first use. Use it only while `destination` is undefined. */
   get plain(): PlainInstance {
     return (this.instance ??= new PlainInstance(this.ctx, this.host.construct));
   }

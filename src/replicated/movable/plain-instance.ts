@@ -18,7 +18,7 @@ import { watchingFetches } from "../sandbox/global-fetch.ts";
 /** The time for clients to confirm a close. The class still gets the messages that they have sent before. */
 const closingMs = 1000;
 const pollMs = 20;
-/** A body is read so far ahead, so that a short one ends even if its caller never reads it. */
+/** How far a response body is read ahead of its caller. A short body then ends even if the caller never reads it. */
 const aheadBytes = 256 * 1024;
 
 export class PlainInstance {
@@ -92,7 +92,8 @@ export class PlainInstance {
     if (!this.isBusy) this.unsent = Math.min(unsent, this.unsent);
     if (response.body === null) return response;
     if (showsLengths) return this.watched(response, sourceOf(response.body));
-    // The runtime hides the length. A body that is complete at once keeps it as bytes.
+    // This runtime does not expose the length of a stream. So a body that is complete at once is returned as bytes,
+    // which preserves its length.
     const late = pause(pollMs).then(() => null);
     const { head, rest } = await this.run(() => beginResponse(response, late));
     return rest === undefined ? new Response(head.body, response) : this.watched(response, rest);

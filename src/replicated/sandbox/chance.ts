@@ -5,7 +5,7 @@
  * (`deterministic-globals.ts`). A class can use the results as secrets, so the generator is a cipher.
  */
 
-/** ChaCha20 (RFC 8439, section 2.3): some of its numbers do not reveal the others. */
+/** The ChaCha20 generator (RFC 8439, section 2.3). Its known outputs do not reveal its other outputs. */
 export class Chance {
   private readonly state = new Uint32Array(16);
   private readonly block = new Uint8Array(64);

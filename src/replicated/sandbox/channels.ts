@@ -20,10 +20,11 @@ type Entry = <Result>(work: () => Promise<Result>) => Promise<Result>;
 export const transformed = new WeakSet<object>();
 
 /**
- * Returns a stream whose chunks and end each wait for the writes before them. A body from the runtime stays as it is: the class
- * does not feed it, and R2 needs the length that only the original knows.
+ * Returns a stream whose chunks and end each wait for the writes before them. A body from the runtime stays as it is:
+ * the class does not feed it, and R2 needs the length that only the original knows.
  *
- * @param isLent whether it goes to a caller's callback. That needs no length, so a class's own byte stream is gated too
+ * @param isLent whether the stream goes to a caller's callback. A callback needs no length, so a class's own byte
+ * stream is gated too
  */
 export function gatedUpload(gates: Gates, stream: ReadableStream, isLent = false): ReadableStream {
   if (stream.locked || (!isLent && isOfBytes(stream) && !transformed.has(stream))) return stream;
@@ -64,7 +65,10 @@ function isOfBytes(stream: ReadableStream): boolean {
   }
 }
 
-/** Returns a function that runs code of the present instance in a segment. Its result or error waits for the commit. */
+/**
+ * Returns a function that runs a callback of the present instance as a new segment, which is a stretch of the class's
+ * code between two waits. The callback's result or error is held back until its writes have committed.
+ */
 export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   const [instance, inContext] = [presentInstance(), keepContext()];
   const inSegment: Entry = async (work) => {
@@ -79,7 +83,10 @@ export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   return (work) => unlessDropped(instance, () => inContext(() => inSegment(work)));
 }
 
-/** The end and the errors wait for the commit. A chunk does not, because RPC confirms a write to the writer before it arrives. */
+/**
+ * Wraps a writable stream of the class, so that its close, abort and errors wait for the commit. A chunk does not wait,
+ * because RPC confirms a write to the writer before the chunk arrives.
+ */
 export function gatedSink(stream: WritableStream, enter: Entry): WritableStream {
   const [inContext, writer] = [keepContext(), stream.getWriter()];
   return new WritableStream({

@@ -43,7 +43,10 @@ export class LeftCalls implements CallQueue {
     return this.inOrder(() => this.budget.run("", work));
   }
 
-  /** More than `maxEffects` would spend their timeouts in the budget's queue, and leave no slot for the node's own commands. */
+  /**
+   * Starts `work` in order, with at most `maxEffects` calls running at once. Further calls would spend their timeouts
+   * in the queue of the node's `CallBudget`, and leave no slot for the node's own commands.
+   */
   private inOrder<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
     return new Promise((resolve) => {
       this.waiting.push({ start: () => resolve(this.occupy(work)), sinceMs: Date.now() });

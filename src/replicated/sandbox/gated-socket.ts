@@ -58,7 +58,7 @@ export class GatedSocket {
     return this.socket;
   }
 
-  /** Called in the segment of its last event. */
+  /** Notes that the client's side has closed. It is called when the class gets the socket's last event. */
   ended(): void {
     this.hasClosed.there = true;
     // Depending on the compatibility date, the runtime has already replied to the close frame.
@@ -97,7 +97,7 @@ export class GatedSocket {
     sealed.add(this.socket);
   }
 
-  /** Passes no gate. */
+  /** Closes the real socket at once, without waiting at the output gate. */
   closeNow(how: Closing): void {
     unlessClosed(() => this.real.close.call(this.socket, ...how));
   }

@@ -60,7 +60,10 @@ export function droppedError(): Error {
   return new Error("The instance of this replicated object was dropped.");
 }
 
-/** The gates of a dropped instance never open, so this rejects then. Otherwise a service that waits for the instance would hang. */
+/**
+ * Runs `work`, and rejects if the instance is dropped first. The gates of a dropped instance never open, so a service
+ * that waits for it would otherwise hang.
+ */
 export function unlessDropped<Value>({ cleanups, hasEnded }: Instance, work: () => Promise<Value>): Promise<Value> {
   return new Promise((resolve, reject) => {
     const drop = (): void => reject(droppedError());
@@ -72,7 +75,7 @@ export function unlessDropped<Value>({ cleanups, hasEnded }: Instance, work: () 
   });
 }
 
-/** Only for code that has gates. */
+/** Returns the instance to which the running code belongs. Call it only from code that has gates. */
 export function presentInstance(): Instance {
   return presentRun()?.instance as Instance;
 }

@@ -60,7 +60,10 @@ export class RunTimers {
     this.observer = observer;
   }
 
-  /** Any callback that the run has left keeps this object, so it must not keep what the run has read and written. */
+  /**
+   * Replaces the observer when the run ends. A pending callback keeps this object in memory, and the old observer would
+   * keep all that the run has read and written.
+   */
   end(): void {
     let yields = 0;
     this.observer = { progress: () => yields, yielded: () => void (yields += 1), waits: () => undefined };
@@ -77,12 +80,13 @@ export class RunTimers {
     this.started += 1;
     const timer = new InstantTimer();
     yielded();
-    // A timer follows the other code, but comes before the call would end for lack of progress.
+    // The timer fires once the run's other code is quiet, but before the call would be ended for lack of progress.
     this.last = Promise.resolve(this.last)
       .then(() => (timer.isCanceled ? undefined : quiet(progress, quietMicrotasks / 2)))
       .then(yielded);
     const fireNow = (): unknown => timer.isCanceled || fire();
-    // If its transaction has ended meanwhile, the writes of the callback must not be undone with that.
+    // The transaction that started the timer may have ended meanwhile. The callback then gets a new segment, so that
+    // its writes are not undone with that transaction.
     void this.last.then(() => (gates?.mayWait === true ? gates.nextSegment().then(fireNow) : fireNow()));
     return timer;
   }

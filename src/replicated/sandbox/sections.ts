@@ -45,10 +45,11 @@ export function inSection<Result>(call: object, work: () => Promise<Result>): Pr
   const owner = outer ?? call;
   const before = latest.get(owner);
   latest.delete(owner);
-  // Without Node.js compatibility, any work that comes later may be a part of this one.
+  // Without Node.js compatibility there is no async context. A section that is requested later may be nested in this
+  // section, and so must not wait for it.
   if (present === undefined) void Promise.resolve().then(() => latest.delete(owner));
   const result = before === undefined ? run() : waitFor(before, call).then(run);
-  // A promise with their values would keep every result of an instance in memory.
+  // The stored promise has no value, because it would otherwise keep every result of an instance in memory.
   latest.set(
     owner,
     Promise.allSettled([before, result]).then(() => undefined),

@@ -29,8 +29,9 @@ export class SocketInbox<Message> {
   private bytes = 0;
 
   /**
-   * Returns a function that takes the message out again. Beyond the limit, the socket with the most waiting bytes is closed, and its
-   * messages are discarded. For those the function returns undefined, and for its later ones there is no function.
+   * Stores a message, and returns a function that takes it out again. Beyond the limit, the socket with the most
+   * waiting bytes is closed, and its messages are discarded. The function of a discarded message returns undefined. For
+   * later messages of that socket, `add` returns null.
    */
   add(
     socket: object,

@@ -39,7 +39,8 @@ export function tieToInstance(gates: Gates, socket: WebSocket): void {
   };
   outsideRuns(() => {
     for (const type of ["close", "error"] as const) socket.addEventListener(type, () => void ended());
-    // This takes confirmed leadership, so a leader that is cut off soon closes a client that sends, even if the class never responds.
+    // The output gate opens only on a confirmed leader, so a message puts an empty call there. A leader that is cut off
+    // then soon disconnects a client that sends, even if the class never responds.
     let isConfirming = false;
     const confirmed = (): void => void (isConfirming = false);
     socket.addEventListener("message", () => {

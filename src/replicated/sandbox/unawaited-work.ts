@@ -51,7 +51,7 @@ export class UnawaitedWork {
     void promise.catch(this.rejected).then(() => this.open.delete(promise));
   }
 
-  /** Gives those promises as many microtasks as one that is awaited. */
+  /** Waits for the promises of `ctx.waitUntil`, for as many microtasks as an awaited promise would get. */
   *settle(progress: () => number): Steps<void> {
     for (let idle = 0; this.isOpen && idle < maxIdleMicrotasks;) {
       const before = progress();
@@ -78,7 +78,7 @@ export class UnawaitedWork {
     return this.open.size > 0 && this.deferred.length === 0;
   }
 
-  /** A library can have replaced the error of the refusal. */
+  /** Any rejection after a refusal counts, because a library can have replaced the refusal's error with its own. */
   private readonly rejected = (): void => {
     this.hasRejection ||= this.refusal !== null;
   };

@@ -41,7 +41,7 @@ const batchMessages = 100;
 const batchLength = 4 * maxMessageLength;
 /** The most requests to the leader at once. An object has only six connections, and Raft needs some (`CallBudget`). */
 const maxRequests = 2;
-/** A waiting message is in memory as text, and later as a call. */
+/** How many copies of a waiting message are in memory: its text, and later its call. */
 const messageCopies = 2;
 /**
  * Waiting messages count towards a memory budget of the isolate, and at a load of 1 a client with many waiting bytes is
@@ -51,12 +51,15 @@ const messageCopies = 2;
 const firstMessageLoad = 1.5;
 /** The same limit for a client whose waiting messages are short even when taken together. */
 const shortMessagesLoad = 1.75;
-/** The event and the call of a message take as much memory as so many characters. */
+/** The memory that the event and the call of one message take beside its text, expressed in characters. */
 const overheadLength = 1024;
 
 interface ClientMessage {
   readonly id: number;
-  /** The id of the message before it on its connection, if the client had no answer to that. Earlier clients never send it. */
+  /**
+   * The id of the previous message on this connection, if the client had no answer to that message yet. Older versions
+   * of the client omit it.
+   */
   readonly after: number | undefined;
   /** JSON. Parsed, it can take twenty times the memory. */
   readonly text: string;
@@ -69,7 +72,10 @@ interface Inbox {
   length: number;
   /** Resolves when all messages have answers. */
   done: Promise<void> | null;
-  /** Whether a call has failed, or a message has found no memory. What comes later must not pass it: the client sends everything again. */
+  /**
+   * Whether a call has failed, or a message was refused for lack of memory. Later messages are then ignored, so that
+   * they can't overtake it. The client sends all of them again.
+   */
   hasFailed: boolean;
   /** The id of the last accepted message. */
   lastId?: number;
@@ -96,10 +102,10 @@ export class ClientCalls {
   private readonly waiting: WaitingCalls[] = [];
   private requests = 0;
   private readonly inboxes = new WeakMap<Viewer, Inbox>();
-  /** Where messages of clients wait for answers, by the keys of the clients. */
+  /** For each client with unanswered messages, by its key: the `Live` in which they wait for their answers. */
   private readonly busy = new Map<string, Live>();
   private readonly share = isolate.memory().share("arguments").withinObject();
-  /** The sum over all inboxes. */
+  /** The sum of `length` over all inboxes. */
   private length = 0;
 
   constructor(host: ClientCallsHost) {

@@ -18,7 +18,10 @@ import { clientOf } from "../calls/object-calls.ts";
 export interface ConnectOptions {
   /** The topics whose messages the client gets. */
   readonly topics: readonly string[];
-  /** What `onMessage` and other connections learn about this one, such as a name. JSON must be able to have it. */
+  /**
+   * What `onMessage` and other connections learn about this connection, such as a name. It must be serializable as
+   * JSON.
+   */
   readonly data?: unknown;
   /** Whether `connected` and the other connections list it. Default: false, which costs nothing while no message is sent. */
   readonly present?: boolean;
@@ -32,7 +35,10 @@ export interface ConnectOptions {
  */
 const maxRequestBytes = 14_000;
 
-/** Answers a request of `durable-raft/live`, or any other request with that module. */
+/**
+ * Opens a connection for a WebSocket request of `durable-raft/live`. Any other request gets the JavaScript source of
+ * that client module.
+ */
 export async function connectTo(target: Target, request: Request, options: ConnectOptions): Promise<Response> {
   if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
     const headers = { "content-type": "text/javascript; charset=utf-8", "cache-control": "max-age=300" };

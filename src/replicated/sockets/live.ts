@@ -22,7 +22,10 @@ import { thrownText } from "../base/thrown-text.ts";
 export interface LiveHost {
   /** Whether the tables have to be created or migrated before they are read. */
   isBehind(): boolean;
-  /** Replicates a command that does so. `done` gets its index in the log, or null if it has failed. */
+  /**
+   * Replicates a command that creates or migrates the tables. `done` gets its index in the log, or null if it has
+   * failed.
+   */
   updateTables(done: (index: number | null) => void): Promise<void>;
   /** Whether `read` has to wait for the constructor of the class. `publish` is called when that has ended. */
   awaitsInstance(): boolean;
@@ -41,17 +44,18 @@ export interface LiveHost {
 /** How many messages one query reads. */
 const batchMessages = 64;
 /**
- * Further batches follow in the same event, up to this many messages for all connections, and this many characters for each.
- * With one batch an event, an object that sends many short messages would delete them faster than it delivers them.
+ * One event delivers several batches, up to this many messages over all connections, and this many characters for each
+ * connection. With only one batch per event, an object that sends many short messages would delete them faster than it
+ * delivers them.
  */
 const maxEventMessages = 16_384;
 const maxEventChars = 1024 * 1024;
 /** A connection with more unread bytes gets no further messages until it has read them. */
 const maxPendingBytes = 1024 * 1024;
 /**
- * A connection that is behind normally continues in an event of its own. On a busy node that comes late, and the
- * messages may be deleted first. So this many of them also continue with each commit. The number is small, because each
- * may need a read of its own.
+ * How many lagging connections also get messages at each commit. Such a connection normally catches up in an event of
+ * its own. On a busy node that event comes late, and the messages may be deleted first. The number is small, because
+ * each connection may need its own read.
  */
 const maxHurried = 8;
 /**
@@ -94,8 +98,8 @@ export class Live {
    */
   private presenceBytes = 0;
   /**
-   * The same sum for all nodes from the table, cached with the number of the newest message. Each change of it sends a
-   * message.
+   * The bytes that the connections of all nodes count towards `maxPresenceBytes`, as read from the table. Each change
+   * of that sum sends a message, so the value is valid while `last` is the number of the newest message.
    */
   private stored = { presenceBytes: 0, last: Number.NaN };
 

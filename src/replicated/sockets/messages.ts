@@ -39,8 +39,8 @@ const keptMs = 3_600_000;
  */
 const deletionInterval = 16;
 /**
- * The most old messages that such a new message deletes, and that a timer does. A full object refuses calls, so it runs
- * the timer for this purpose.
+ * The most old messages that are deleted at once, by a new message and by the timer. An object whose storage is full
+ * refuses calls, and so relies on the timer.
  */
 const deletedAtOnce = { message: 3 * deletionInterval, timer: 100 } as const;
 
@@ -67,7 +67,7 @@ export class Messages {
       topic TEXT NOT NULL, event TEXT NOT NULL, body TEXT NOT NULL)`);
   }
 
-  /** Sends any value that JSON can have. */
+  /** Sends any value that can be serialized as JSON. */
   send(topic: string, message: unknown, time: SendingTime): void {
     checkTopic(topic);
     const body = jsonUpTo(message, maxMessageLength, "A message");

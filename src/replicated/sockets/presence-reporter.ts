@@ -12,7 +12,7 @@ import type { Attendance, Presence, PresentConnections } from "./presence.ts";
 
 export interface PresenceReporterHost {
   readonly node: string;
-  /** Replicates it, and returns the entry of the log. Null if that may have failed. */
+  /** Replicates a report, and returns the index of its log entry. Returns null if the report may have failed. */
   report(attendance: Attendance): Promise<number | null>;
   /** Returns a function that cancels the timer. */
   schedule(work: () => void, afterMs: number): () => void;
@@ -68,7 +68,8 @@ export class PresenceReporter {
 
   /** Called when a connection has begun or ended at this node. */
   changed(attended: Attended, hasEnded: boolean): void {
-    // The tables of another state machine have come with a snapshot, which has this node's reports.
+    // A snapshot has replaced the state machine. Its tables already have this node's reports, so there is no index to
+    // wait for.
     if (attended !== this.attended) this.reportedIndex = 0;
     this.attended = attended;
     this.checkAfter(Math.max(hasEnded ? goneAfterMs : 0, this.reportedMs + pauseMs - this.host.nowMs()));
@@ -82,7 +83,8 @@ export class PresenceReporter {
     this.cancelCheck = this.host.schedule(() => {
       this.nextMs = Number.POSITIVE_INFINITY;
       this.check().catch(() => {
-        // The platform has refused a read. Connections that have ended leave without a report, too.
+        // The platform has refused a read. Without open connections no retry is needed, because those that have ended
+        // expire even without a report.
         if (this.attended?.present().length !== 0) this.checkAfter(retryMs);
       });
     }, afterMs);

@@ -17,7 +17,7 @@ import type { CommandContext, Part } from "../base/parts.ts";
 export interface Connection<Data = unknown> {
   /** The same after the connection was lost and has come back. */
   readonly id: string;
-  /** What the Worker has said about it. */
+  /** The `data` that the Worker has passed to `connect()`. */
   readonly data: Data;
 }
 
@@ -42,8 +42,8 @@ export const attendanceMs = 15_000;
 const leavingPerCommand = 100;
 
 /**
- * The limit for all listed connections of an object. Each node has its own in memory for a report, and a client can get
- * all of them in one message.
+ * The most bytes that all listed connections of an object may take. The limit exists because each node holds its own
+ * connections in memory for a report, and a client can get the whole list in one message.
  */
 export const maxPresenceBytes = 4_000_000;
 const rowBytes = 100;

@@ -20,7 +20,10 @@ import { type Statement, tableAfter } from "./statement.ts";
 import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
-/** The statements that run before and after one of the class. Around a definition, every node runs them. */
+/**
+ * The statements that run before and after a statement of the class. If that statement is a definition, every node runs
+ * them.
+ */
 export interface Frame {
   readonly before: readonly string[];
   readonly after: readonly string[];
@@ -98,7 +101,10 @@ export class ClassPragmas {
     this.isUncommitted = isUncommitted;
   }
 
-  /** Call it if the first write after a commit has failed. A plain object begins no transaction for one that does not compile. */
+  /**
+   * Call it if the first write after a commit has failed. If the statement does not even compile, a plain object would
+   * have begun no transaction, so this clears `isUncommitted`.
+   */
   firstWriteFailed(text: string, values: readonly Value[]): void {
     if (this.lasting === null) return;
     explained += 1;

@@ -16,7 +16,10 @@ import type { Sql } from "../../state-machine.ts";
  * position in the primary key counts from 1.
  */
 export interface KeyTypes {
-  /** The indexed numeric columns of its foreign keys. `to` is a name or a position. */
+  /**
+   * The indexed numeric columns of the table's foreign keys. `to` is the name of the parent's column, or its position
+   * in the parent's primary key.
+   */
   readonly references: readonly { readonly from: string; readonly parent: string; readonly to: string | number }[];
   /** The columns that keep a text of digits as text. */
   readonly texts: readonly { readonly name: string; readonly position: number }[];

@@ -32,7 +32,7 @@ export class DataSize {
   private readonly sql: Sql & { readonly databaseSize: number };
   private last: (Size & { readonly changes: number; readonly storedBytes: number }) | null = null;
 
-  /** @param sql that of the node */
+  /** @param sql the node's database, which has the Raft log beside the class's tables */
   constructor(sql: DataSize["sql"]) {
     this.sql = sql;
   }

@@ -58,7 +58,7 @@ export function withinFence(statement: Statement): Statement {
   return found;
 }
 
-/** Throws an error for the one function by which a query writes. */
+/** Throws an error if the statement uses `pragma_optimize`, the one function by which a query can write. */
 export function refuseStatistics({ tokens }: Statement): void {
   if (!tokens.some(({ value }, at) => value === "pragma_optimize" && isSource(tokens, at))) return;
   throw new Error("pragma_optimize would change the query plans of one node only. Remove it.");
@@ -103,7 +103,10 @@ export function withQuietTrigger({ text, tokens }: Statement): string {
   return `${text.slice(0, (when ?? begin).start)}${isLive}${condition} ${text.slice(begin.start)}`;
 }
 
-/** Reverts `withQuietTrigger`. Each restore has applied that once more. */
+/**
+ * Removes the condition that `withQuietTrigger` adds. It can occur several times, because each restore has added it
+ * again.
+ */
 export function plainTrigger(text: string): string {
   const tokens = tokensOf(text);
   const [when, begin] = [tokens.find(({ key }) => key === "when"), tokens[beginOf(tokens)]];
@@ -115,8 +118,9 @@ export function plainTrigger(text: string): string {
 }
 
 /**
- * These functions compile a pragma while their statement runs. If that exceeds the platform's limit, SQLite undoes the node's whole
- * transaction. So the pragma runs by itself before, where the same error is harmless.
+ * Runs in advance the pragma behind each function of `checks` that the statement uses. Such a function compiles its
+ * pragma while the statement runs. If that exceeds the platform's limit, SQLite undoes the node's whole transaction.
+ * When the pragma runs by itself, the same error is harmless.
  */
 export function compileChecks(sql: Sql, { kind, tokens }: Statement, bindings: readonly unknown[]): void {
   for (const [at, { value }] of tokens.entries()) {

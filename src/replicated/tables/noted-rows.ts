@@ -81,7 +81,7 @@ function keysFit(sql: Sql, { number, key }: WatchedTable): boolean {
   return found !== undefined && found.bytes <= maxChangeBytes && found.keys * key.length <= maxChangedValues;
 }
 
-/** Returns what has happened to each key of a table. `count` is that of all notes. */
+/** Returns what has happened to each key of a table. `count` is the number of notes over all tables. */
 function readNotes(sql: Sql, table: WatchedTable, count: number): readonly Note[] {
   const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
   const read = (what: string, end: string): Exact[][] =>
@@ -108,7 +108,8 @@ function addInserts(sql: Sql, edits: TableEdits, maxBytes: number, areMany: bool
   const { name, number, key, collations, columns } = table;
   const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
   const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
-  // For one column SQLite picks an index by the collation on the left alone. For several, one there would rule out all indexes.
+  // For a key of one column, SQLite picks an index only by the collation on the left of `IN`. For a key of several
+  // columns, a collation on the left would rule out all indexes.
   const source = `FROM ${quoted(name)} WHERE (${key.length === 1 ? keys : listed(key)}) IN (${added})`;
   const size = joined(
     columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),

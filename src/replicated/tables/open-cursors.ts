@@ -73,7 +73,7 @@ export class OpenCursors {
     return watched;
   }
 
-  /** Call it before anything that can close the cursors of a class that may wait. */
+  /** Buffers the unread rows of a class that may wait. Call it before anything that can close that class's cursors. */
   readLasting(): void {
     for (const cursor of this.lasting) {
       try {
@@ -118,7 +118,9 @@ export class OpenCursors {
   }
 }
 
-/** Skips up to so many rows. */
+/**
+ * Skips up to `most` rows, and returns whether the cursor has ended by then, or `"failed"` if it has thrown an error.
+ */
 function endsWithin(cursor: Iterable<unknown>, most: number): boolean | "failed" {
   try {
     const rows = cursor[Symbol.iterator]();

@@ -55,7 +55,10 @@ export function mayHaveFailedInAction(error: unknown, statement: Statement, sche
   );
 }
 
-/** Whether SQL reads a full-text index or its tables. During a migration those of the nodes differ. */
+/**
+ * Whether SQL reads a full-text index or its internal tables. During a migration, their contents differ between the
+ * nodes.
+ */
 export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
   const parts = ["", ...[...shadowEnds.values()].flat().map((end) => `_${end}`)];
   const searches = schema.searches.flatMap((name) => parts.map((part) => folded(name) + part));
@@ -103,7 +106,9 @@ export function changedBy(statement: Statement, schema: WatchedSchema): readonly
   return actingParents(statement, schema).length > 0 ? schema.tables : writtenTables(statement, schema);
 }
 
-/** The same without the actions of foreign keys. */
+/**
+ * The tables that the statement and its triggers write to. Unlike `changedBy`, it ignores the actions of foreign keys.
+ */
 export function writtenTables(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
   const targets = withTriggers(statement, schema).map(writtenTable);
   return schema.tables.filter(({ name }) => targets.includes(folded(name)));

@@ -18,7 +18,10 @@ import { expressionsOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
 export interface Written {
-  /** Its tokens are not kept, because they take fifty times the memory of its text. */
+  /**
+   * Whether the statement is a deletion. This is stored in place of its tokens, which take fifty times the memory of
+   * its text.
+   */
   readonly isDeletion: boolean;
   /** Null if it has failed after it had written something. */
   readonly change: Change | null;
@@ -63,7 +66,7 @@ export function repeatable(last: Written | null, schema: WatchedSchema, takesDat
   return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
 }
 
-/** Null if a node could get other rows. */
+/** Returns the text of a statement as the log should have it, or null if another node could get other rows from it. */
 function textForLog(text: string, schema: WatchedSchema, takesDates: boolean): string | null {
   const [statement] = readStatements(text) as [Statement];
   const mayDiffer =
@@ -82,7 +85,10 @@ function textForLog(text: string, schema: WatchedSchema, takesDates: boolean): s
   return mayDiffer ? null : withoutClock(statement);
 }
 
-/** A condition of a trigger can read it too, and so can a trigger that a foreign key or a view runs. */
+/**
+ * Whether the statement may read a full-text index. The condition of a trigger can read one too, and so can a trigger
+ * that a foreign key or a view runs.
+ */
 function mayReadSearch(statement: Statement, schema: WatchedSchema): boolean {
   if (schema.searches.length === 0) return false;
   const changed = changedBy(statement, schema).map(({ name }) => folded(name));

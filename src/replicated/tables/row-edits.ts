@@ -25,7 +25,10 @@ export interface TableEdits {
   /** The columns of `inserted`. */
   readonly columns: readonly string[];
   readonly inserted: Row[];
-  /** Further new rows, which come first. Like the updates they are statements already, which take far less memory than values. */
+  /**
+   * Further new rows, which are inserted before those of `inserted`. Like the updates, they are already encoded as
+   * statements, which take far less memory than values.
+   */
   bulk?: { readonly rows: number; readonly changes: readonly Change[] };
   readonly updated: Change[];
 }
@@ -69,7 +72,7 @@ export class ChangeList implements Sql {
   }
 }
 
-/** @param indexes whether full-text indexes follow the rows */
+/** @param indexes whether these statements also update the full-text indexes of the changed tables */
 export function statementsOf(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
   const changes: Change[] = [];
   const sql = new ChangeList(changes);

@@ -28,7 +28,10 @@ const neighbours = 3;
 const maxKeyBytes = 1000;
 const comparedBytes = 32;
 
-/** Call it while the notes of these changes exist. Their repetition then compares some of the noted rows with the present ones. */
+/**
+ * Adds a check (`isSame`) to the last change, which compares a sample of the noted rows with their present values once
+ * the changes have been repeated. Call it while the notes of these changes exist.
+ */
 export function withSamples(
   changes: readonly Change[],
   sql: Sql,

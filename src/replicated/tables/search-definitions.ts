@@ -34,7 +34,10 @@ export interface DefinitionHost {
   readonly mayCreate: boolean;
 }
 
-/** Returns the definition of an index in place of that of an FTS5 table with its own rows. Others are returned as they are. */
+/**
+ * If the statement creates an FTS5 table that stores its own rows, returns a statement that creates it as an index of
+ * its rows table. Other statements are returned unchanged.
+ */
 export function asIndex(statement: Statement): Statement {
   const name = virtualNameOf(statement);
   if (name === undefined) return statement;
@@ -68,7 +71,10 @@ function virtualNameOf({ tokens }: Statement): string | undefined {
   return tokens[tokens.findIndex(({ key }) => key === "using") - 1]?.value;
 }
 
-/** A restore runs the definitions of its export, which has the index, and the rows table before it. */
+/**
+ * Creates the rows table of a new search. During a restore that table exists already, because an export defines it
+ * before the index.
+ */
 function completeCreation(search: SchemaEntry | undefined, host: DefinitionHost): void {
   if (search === undefined || !hasRowsTable(search)) return;
   if (!host.mayCreate) throw needsFormat(search.name);
@@ -95,12 +101,18 @@ function completeRenaming(before: SchemaEntry, search: SchemaEntry, host: Defini
   host.sql.exec(rebuilding(search.name));
 }
 
-/** A trigger can be older than the table to which it writes. */
+/**
+ * Makes the class's existing triggers write to the rows table of this search. A trigger can be older than the table to
+ * which it writes.
+ */
 function redirectTriggers(search: SchemaEntry, host: DefinitionHost): void {
   changeTriggers(host, (trigger) => redirected(trigger, [folded(search.name)]).text);
 }
 
-/** SQLite runs triggers by their age. So all that are younger than a changed one are created again, too. */
+/**
+ * Rewrites the triggers with `change`. SQLite orders triggers by their age, so all triggers that are younger than a
+ * changed one are created again too.
+ */
 function changeTriggers({ sql, define }: DefinitionHost, change: (trigger: Statement) => string): void {
   let hasChanged = false;
   for (const trigger of readSchema(sql).filter(({ type }) => type === "trigger")) {

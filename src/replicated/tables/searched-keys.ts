@@ -24,7 +24,7 @@ const maxPairs = 25_000_000;
 /** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
 let plans = 0;
 
-/** @param table as SQLite compares names */
+/** @param table the case-folded name of the parent table */
 export function keysTo(sql: Sql, table: string, schema: WatchedSchema): readonly ForeignKey[] {
   return childrenOf(table, schema).flatMap(({ name }) =>
     foreignKeysOf(sql, name).filter(({ parent }) => parent === table),
@@ -52,7 +52,7 @@ export function keysToIndex(
   return changing.some((table) => convertedKeys(table, indexed).length > 0) ? [] : keys;
 }
 
-/** Throws an error if to drop the parent of these keys would take too long. No cursor may be open. */
+/** Throws an error if dropping the parent table of these keys would take too long. No cursor may be open. */
 export function refuseLongSearches(sql: Sql, keys: readonly ForeignKey[]): void {
   const count = (table: string): number =>
     Number(sql.exec(`SELECT count(*) AS n FROM ${quoted(table)}`).toArray()[0]?.["n"]);
@@ -64,7 +64,7 @@ export function refuseLongSearches(sql: Sql, keys: readonly ForeignKey[]): void 
   );
 }
 
-/** Returns the columns to which a key refers, as SQLite compares names. */
+/** Returns the case-folded names of the parent's columns to which a foreign key refers. */
 export function parentColumns(sql: Sql, { parent, to }: ForeignKey): readonly string[] {
   const select = "SELECT name FROM pragma_table_xinfo(?) WHERE pk > 0 ORDER BY pk";
   return to.length > 0 ? to : Array.from(sql.exec<{ name: string }>(select, parent), ({ name }) => folded(name));

@@ -42,7 +42,7 @@ const maxKnownLength = 10_000;
  */
 const maxTextLength = 250_000;
 
-/** Returns one statement at least. */
+/** Splits a text into its statements. Even an empty text yields one statement. */
 export function readStatements(text: string): readonly Statement[] {
   if (text.length > maxTextLength) {
     throw new Error(`The text of one exec() can have at most ${maxTextLength} characters: SQLITE_TOOBIG`);

@@ -80,7 +80,7 @@ export class StoredValues {
     for (const row of rows) this.sql.exec(valueStatements.put, ...row);
   }
 
-  /** Creates the table on all nodes, with this node's earlier values. */
+  /** Creates the table on all nodes, and copies into it the values that this node still has in `earlierValuesTable`. */
   create(): void {
     createValues(this.sql);
     for (const { key, value } of takeEarlierValues(this.sql)) {
@@ -95,7 +95,10 @@ export class StoredValues {
     return this.exists && this.sql.exec(valueStatements.remove, key).toArray().length > 0;
   }
 
-  /** Like a cursor, it reads its first entry at once, and sees the changes ahead of it. */
+  /**
+   * Iterates over a range of keys. Like a cursor, the iterator reads its first entry at once, and sees later changes to
+   * the keys that it has not reached yet.
+   */
   list(range: Partial<KeyRange>): IterableIterator<[string, unknown]> {
     const entries = this.entries(range);
     const first = [entries.next()];

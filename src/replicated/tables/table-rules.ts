@@ -39,7 +39,10 @@ const shortDefaultsBytes = 500;
 /** Names whose meaning in an expression changes when the table gains or loses a column of that name. */
 const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
 
-/** Call it after the class has created or changed its tables. Throws an error that says what to change. */
+/**
+ * Throws an error, which says what to change, if the class's tables could not be copied to other nodes. Call it after
+ * the class has created or changed its tables. `rehearse` makes a trial snapshot, which is then undone.
+ */
 export function requireCopies(
   sql: Sql,
   capture: RowCapture,

@@ -82,7 +82,7 @@ export interface WatchedSchema {
   readonly hasTriggers: boolean;
   /** Whether a constraint or a trigger resolves conflicts with `REPLACE`. */
   readonly hasReplacements: boolean;
-  /** Whether SQLite computes something from a row by which it can refuse that row, when it is stored again. */
+  /** Whether SQLite computes an expression from a row, and so could refuse that row when it is stored again. */
   readonly mayRefuseRows: boolean;
   /** Whether a trigger, a view or the action of a foreign key may do something else on another node. */
   readonly hasVaryingCode: boolean;

@@ -47,8 +47,8 @@ const kinds = ["begin", "confirm", "name"] as const;
 const firstPauseMs = 20_000;
 const maxPauseMs = 3_600_000;
 /**
- * How often an object in use checks that the bucket still has its entry and its notice or backup. A lifecycle rule or
- * an operator can have deleted them.
+ * How often an object in use checks that the bucket still has its "entry", which registers the object there, and its
+ * notice or backup. A lifecycle rule or an operator can have deleted them.
  */
 const verifyEveryMs = 600_000;
 const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
@@ -106,7 +106,7 @@ export class ChangeNotices implements Part {
   private isSending = false;
   /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
   private quietUntilMs = 0;
-  /** Whether this instance has seen `marks.saved`, which proves that the object has had an entry. */
+  /** Whether this instance has seen `marks.saved`, which proves that the object has been registered in the bucket. */
   private wasSaved = false;
   /** Whether the application has sent a command since the last `verifyIfUsed`. */
   private isUsed = false;

@@ -73,7 +73,7 @@ export class ExportCut {
   /** Until then no cut can expire. */
   private nextCheckMs = 0;
 
-  /** @param sql is not recorded */
+  /** @param sql the node's database itself. Writes through this handle do not reach other nodes */
   constructor(sql: Sql, runner: Pick<Runner, "attempt">) {
     this.sql = sql;
     this.runner = runner;
@@ -94,7 +94,10 @@ export class ExportCut {
     }
   }
 
-  /** Call it before entries are applied. A cut only grows by them, so it needs no timer. */
+  /**
+   * Drops a cut that has not been read for `maxPauseMs`. Call it before entries are applied. A cut grows only when
+   * entries are applied, so no timer is needed.
+   */
   dropIfAbandoned(): void {
     if (Date.now() < this.nextCheckMs) return;
     this.nextCheckMs = (this.state()?.read_ms ?? Infinity) + maxPauseMs;

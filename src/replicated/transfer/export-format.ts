@@ -96,7 +96,10 @@ export async function haveSamePages(
   }
 }
 
-/** A restore creates the library's tables even if its export has none, so those count only with content. */
+/**
+ * Yields the pages that take part in a comparison. It skips the library's empty tables, because a restore creates them
+ * even if its export has none.
+ */
 async function* comparedPages(source: ReadableStream<Uint8Array>): AsyncGenerator<Page, void> {
   for await (const page of decodeExport(source, () => undefined)) {
     if (!exportedParts.includes(page.table) || page.schema !== undefined || contentOf(page).rows.length > 0) yield page;

@@ -15,7 +15,10 @@ import type { Page } from "./table-pages.ts";
 
 type AskNode = (request: CutRequest) => Promise<unknown>;
 
-/** The stream has the rows of a moment before this function returns. It reads them at the pace of its reader. */
+/**
+ * Returns a stream of the object's rows as they were at one moment during this call. The rows are fetched as the stream
+ * is read.
+ */
 export async function exportStream(target: Target): Promise<ReadableStream<Uint8Array>> {
   const ask = await chooseNode(target);
   const owner = crypto.randomUUID();

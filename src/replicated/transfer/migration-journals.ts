@@ -44,8 +44,8 @@ const versionName = /^_*schema_?version$/i;
 const journalKey = /migrat|(?:schema|db|database|sql|table|storage)[\W_]?version/i;
 
 /**
- * Whether a journal has to keep its rows, because those of the source have another format. Drizzle 1.0 would
- * not recognize them. Throws an error if the source is at another migration.
+ * Whether the target's journal must keep its own rows, because the source's rows have another format, which a migrator
+ * such as Drizzle 1.0 would not recognize. Throws an error if the source is at another migration.
  */
 export function keepsJournal(sql: Sql, table: TableShape, { columns, count, isWhole, isMove }: JournalPage): boolean {
   const own = sql.exec<{ n: number }>(`SELECT count(*) AS n FROM ${quoted(table.name)}`).toArray()[0]?.n ?? 0;
@@ -65,7 +65,10 @@ export function keepsJournal(sql: Sql, table: TableShape, { columns, count, isWh
   throw mismatch(`number of migrations in ${table.name}`, own, count);
 }
 
-/** Rows that earlier pages have brought say nothing about the migrations of the class. So the state before the first one counts. */
+/**
+ * Whether the class's own migrator has filled a journal. Rows from earlier pages of this copy must not count, so the
+ * state before the first page is stored under `mark`.
+ */
 function isFilledByClass(sql: Sql, mark: string, isFilled: boolean): boolean {
   const first = readMark(sql, mark);
   if (first === undefined) writeMark(sql, mark, Number(isFilled));

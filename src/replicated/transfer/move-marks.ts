@@ -27,14 +27,17 @@ export interface MoveCheck {
   readonly source: string;
   /** How many steps of this attempt have succeeded. */
   readonly step: number;
-  /** All that the plain object has. */
+  /** The names of all tables of the plain object. */
   readonly tables: readonly string[];
   /** `schema` and `alarmMs` are sent only if the plain class has called `guardMove`. */
   readonly schema?: readonly SchemaEntry[];
   readonly alarmMs?: number | null;
   /** The id of the plain object. If it is given, the replicated object shows it as `ctx.id`. */
   readonly identity?: Identity;
-  /** See `residenceIn`. Each step of a `movable` object has it, and its copy replaces all data. */
+  /**
+   * The replicated object's count of moves (`residenceIn`). A `movable` object sends it with each step, and its copy
+   * replaces all data.
+   */
   readonly residence?: number;
 }
 
@@ -119,7 +122,8 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
       `The plain object has dropped the table ${dropped} since an earlier attempt copied it. Create it again, and retry the move.`,
     );
   }
-  // The plain object passes its calls on after its last check, and can fail before it reports that.
+  // The source is noted already at this check. After its last check the plain object starts to forward its calls, and
+  // it can fail before it reports that it has moved.
   if (step > 0) writeMark(sql, `claimed ${source}`, 1);
   deleteMarks(sql, "moving ");
   if (step === 0) for (const table of tables) writeMark(sql, `moving ${table}`, 1);

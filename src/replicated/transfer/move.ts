@@ -100,7 +100,8 @@ async function move<Class extends Replicated | Wrapped>(
     markAsMoved(ctx, name);
     refuseWrites(ctx);
     ctx.storage.kv.put(untoldKey, true);
-    // Their messages could no longer be stored. A program of an earlier release may pass them on by itself.
+    // We close the object's WebSockets, because their messages could no longer be stored. An application that was
+    // written for an earlier release may forward those messages itself, and so keeps its sockets.
     const stranded = isGuarded(ctx) && mayWrite(target.env, "0.5") ? ctx.getWebSockets() : [];
     for (const socket of stranded) unlessClosed(() => socket.close(...reconnect));
   };

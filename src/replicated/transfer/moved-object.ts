@@ -17,9 +17,12 @@ import { thrownText } from "../base/thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
-/** Has the step that a `movable` object has reached. */
+/** The key under which a `movable` object stores the step that its move has reached. */
 export const departureKey = `${movedKey}-departure`;
-/** The most keys that can begin with `movedKey`. A list reads so many more entries, because it leaves those out. */
+/**
+ * The most keys that can begin with `movedKey`. A list hides those keys, and so reads this many entries beyond its
+ * limit.
+ */
 const maxMarks = 4;
 
 /** How often `deleteAll` was called since `keepMark`. */
@@ -59,7 +62,7 @@ export function guardStorage(ctx: DurableObjectState): void {
     throw new TypeError("guardMove() needs the object's own ctx, not a proxy of an instrumentation.");
   }
   guarded.add(storage);
-  // At once, because the class may keep these functions.
+  // We wrap these functions now, and not only after the move, because the class may keep references to them.
   guardStatements(storage);
   for (const values of [storage, storage.kv]) guardValues(values, storage);
   hideMarks(storage);
@@ -104,12 +107,15 @@ export function markAsMoved({ storage }: DurableObjectState, name: string): void
   keepMark(storage);
 }
 
-/** It lasts until the object restarts. */
+/** Makes the guarded storage refuse writes until the object restarts. */
 export function refuseWrites({ storage }: DurableObjectState): void {
   refusing.add(storage);
 }
 
-/** Differs after each change of a row, a value or a table. SQLite does not count the rows that `DROP` and `deleteAll` remove. */
+/**
+ * Returns a text that differs after each change of a row, a value or a table. SQLite's count of changes is not enough,
+ * because it omits the rows that `DROP` and `deleteAll` remove.
+ */
 export function changeMarkOf({ storage }: DurableObjectState): string {
   const { sql } = storage;
   keepMark(storage);

@@ -18,7 +18,10 @@ import { encodeValue } from "../codec/values.ts";
 const callBytes = 1_000_000;
 const keptMs = 5 * 60_000;
 
-/** Returns the number of a new move or restore. The fraction tells two of one millisecond apart, so that only one goes on. */
+/**
+ * Returns the number of a new move or restore. The random fraction distinguishes two that begin in the same
+ * millisecond, so that only one of them continues.
+ */
 export function nextCopy(): number {
   return Date.now() - Math.random();
 }
@@ -53,7 +56,10 @@ export async function sendResidence(target: Target, change: ResidenceChange): Pr
   return (await send(target, residenceMethod, [change])) as Residence;
 }
 
-/** A row can be larger than a call. Returns the rest of the page. */
+/**
+ * Sends the leading bytes of a large page in parts, because even one row can be larger than a call. Returns the page
+ * with its remaining bytes, which the caller still has to send.
+ */
 async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
   const { copy, exact = new Uint8Array(0) } = page;
   const parts = Math.floor(exact.length / callBytes);

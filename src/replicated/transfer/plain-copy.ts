@@ -30,7 +30,7 @@ export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" |
   readonly sql: Sql;
 };
 
-/** Is stored together with the rows of each answer. */
+/** How far a copy has come. It is stored in the same transaction as each portion of rows. */
 interface Progress {
   readonly move: number;
   /** The version of the tables. */

@@ -34,7 +34,10 @@ export function hasValues(kv: SyncKvStorage): boolean {
   return first !== undefined;
 }
 
-/** An unfinished list keeps SQLite from dropping any table, and only the next list ends it. */
+/**
+ * Lists a range, and leaves no cursor open. An unfinished list keeps SQLite from dropping any table, and only the next
+ * list ends it.
+ */
 function* closingList(kv: SyncKvStorage, range: SyncKvListOptions): Iterable<[string, unknown]> {
   try {
     yield* kv.list(range);
@@ -43,7 +46,10 @@ function* closingList(kv: SyncKvStorage, range: SyncKvListOptions): Iterable<[st
   }
 }
 
-/** Like `readPage`. Throws an error for a key or a value that would change. */
+/**
+ * Reads one page of stored values, as `readPage` does for a table. Throws an error for a key or a value that could not
+ * be moved unchanged.
+ */
 export function readValues(
   kv: SyncKvStorage,
   after: Row | null,

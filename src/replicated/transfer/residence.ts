@@ -31,9 +31,15 @@ import { digestOf, readPage, type Row } from "./table-pages.ts";
 export const residenceMethod = "#residence";
 
 export interface ResidenceChange {
-  /** See `residenceIn`. A number that the object has reached changes nothing, so a late or repeated step is harmless. */
+  /**
+   * The new residence. If the object has already reached this number, nothing changes, so a late or repeated step is
+   * harmless.
+   */
   readonly to: number;
-  /** `used`: the object has never moved, and has data. `busy`: calls are waiting in it, or effects are under way. */
+  /**
+   * A condition under which the change is not made. `used`: the object has never moved, and has data. `busy`: calls are
+   * waiting in it, or effects are under way.
+   */
   readonly unless?: "used" | "busy" | undefined;
   /** The id of a plain object, for `hasSource`. */
   readonly source?: string;
@@ -107,9 +113,10 @@ export function changeResidence(sql: Sql, parts: Sql, { to, unless }: ResidenceC
     }
   }
   writeMark(sql, residenceMark, to);
-  // Calls look for the mark only where the tables of the parts exist, which a row brings about on every node.
+  // `Methods` checks whether the object is closed only if the library's tables for schedules, effects and imports
+  // exist. Writing this row creates them on every node.
   parts.exec("INSERT OR IGNORE INTO replicated_imports VALUES (1, 0)");
-  // These guard a copy of `moveTables`. From here on the residence refuses late pages.
+  // These marks protect a copy by `moveTables` from late pages. From here on the residence does that.
   for (const prefix of ["moved ", "moving "]) deleteMarks(sql, prefix);
   return true;
 }

@@ -121,7 +121,10 @@ async function survey(
   return { empty: [...empty.values()], count, schema, identity };
 }
 
-/** Sends nothing before it has read from `pages`, which may turn out to be those of another export. */
+/**
+ * Sends nothing until it has begun to read `pages`, because the source may now return another export than it did at
+ * first.
+ */
 async function sendAll(
   target: Target,
   first: readonly Page[],

@@ -103,7 +103,10 @@ function isSame(sent: Exact = null, stored: Exact = null): boolean {
   return one instanceof Uint8Array && other instanceof Uint8Array ? equalBytes(one, other) : one === other;
 }
 
-/** Two columns that store the same can differ in whether `readExact` returns a small integer as a `bigint`. */
+/**
+ * Normalizes a value for comparison. `readExact` can return the same small integer as a `bigint` from one column, and
+ * as a number from another.
+ */
 function comparable(value: Exact): Exact {
   if (typeof value === "bigint") return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   if (value === null || typeof value !== "object") return value;

@@ -55,8 +55,8 @@ export class TableCopy {
   /**
    * @param copy a number that is larger than that of all earlier copies
    * @param send returns when the page has taken effect
-   * @param kv its values are copied, too
-   * @param nextEvent lets the clock of the object run between two breaks
+   * @param kv the object's key-value storage, if its values are to be copied too
+   * @param nextEvent lets the object's clock advance between two pauses of the copy (`breakAfterBytes`)
    */
   constructor(
     sql: Sql,
@@ -78,7 +78,7 @@ export class TableCopy {
     return [...tablesOf(this.sql), ...(this.kv !== undefined && hasValues(this.kv) ? [valuesShape] : [])];
   }
 
-  /** Of the pages as they were last sent. */
+  /** The digests of the pages as they were last sent. */
   get digests(): readonly (string | null)[] {
     return this.ranges.map(({ digest }) => digest);
   }

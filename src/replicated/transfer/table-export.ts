@@ -38,10 +38,10 @@ export interface ExportRequest {
 }
 
 export interface ExportAnswer {
-  /** What a plain object needs beside the rows. */
+  /** The definitions and the alarm, which a move back to a plain object needs beside the rows. */
   readonly outline?: { readonly schema: readonly SchemaEntry[]; readonly alarmMs: number | null };
   readonly version: number;
-  /** The ranges as they are divided now. Without a page the caller's is still right. */
+  /** The ranges as they are divided now. `page` is null if the caller already has the present rows of that range. */
   readonly read: readonly (ExportRange & { readonly page: Page | null })[];
   /** The ranges for which this answer has no space. */
   readonly rest: readonly ExportRange[];

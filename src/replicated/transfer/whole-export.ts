@@ -19,7 +19,7 @@ const maxRounds = 10;
 
 /** Reads all rows, and then again those that have changed, until one read has seen them all at one moment. */
 export async function exportObject(target: Target): Promise<Uint8Array> {
-  // It creates or migrates the tables.
+  // This command creates or migrates the tables if necessary.
   await propose(target, encodeTimer());
   let pages = new Map<string | null, Page>();
   let [ranges, version]: [readonly ExportRange[], number] = [[], -1];

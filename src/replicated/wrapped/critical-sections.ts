@@ -46,7 +46,7 @@ interface SectionLife {
 }
 
 class Section {
-  /** Those that were requested within this one, and have not begun. */
+  /** The sections that were requested within this section, and have not begun. */
   readonly waiting: Section[] = [];
   readonly begun = Promise.withResolvers<void>();
   readonly closed = Promise.withResolvers<void>();
@@ -95,11 +95,11 @@ const usedAfterRollback =
   "The storage was used after a rollback, before storage.transaction() had settled. Await it first, or use transactionSync().";
 
 export class CriticalSections {
-  /** Whether the last segment had too many, so that the others follow after a pause. */
+  /** Whether the last segment has reached `maxInSegment`, so that the remaining sections follow after a pause. */
   awaitsSegment = false;
-  /** The outermost is the first. */
+  /** The open sections, with the outermost first. */
   private readonly open: Section[] = [];
-  /** Those that belong to no other, and have not begun. */
+  /** The sections that are not nested in another, and have not begun. */
   private readonly waiting: Section[] = [];
   private readonly life: SectionLife;
 
@@ -112,7 +112,7 @@ export class CriticalSections {
     return this.transactions.some(({ ending }) => ending === null);
   }
 
-  /** The open ones. The innermost is the last. */
+  /** The open locks, with the innermost last. */
   get locks(): readonly Lock[] {
     return this.open.filter((one) => one instanceof Lock);
   }

@@ -66,7 +66,7 @@ interface OpenSegment {
   uses: number;
   hasThrown: boolean;
   readonly queue: (() => void)[];
-  /** Whether the queue has more than `put`, which reads no key. */
+  /** Whether the queue has an SQL statement. Unlike a `put`, such a statement may read any key. */
   hasQueuedSql: boolean;
   rest?: Promise<void>;
 }
@@ -83,7 +83,7 @@ export class LazySegment {
     return (this.open?.uses ?? 0) >= manyUses;
   }
 
-  /** Whether the segment is long, and no other event can come before its `rest`. */
+  /** Whether the segment is long, and no other event can come before it continues as a whole segment (`rest`). */
   get mayPause(): boolean {
     return this.isLong && (this.open?.rest !== undefined || this.life.host.isFree());
   }

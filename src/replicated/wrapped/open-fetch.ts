@@ -31,7 +31,7 @@ export class OpenFetch {
     return this.client.signal;
   }
 
-  /** For a response that the class has not returned in its first segment. */
+  /** Tells `OpenCalls` to abort the signal if the caller leaves while the class has not returned its response yet. */
   get head(): Handover {
     return { left: () => this.left("head") };
   }
@@ -63,8 +63,9 @@ export class OpenFetch {
 }
 
 /**
- * No member of a response shows its `encodeBody`, but a response that is made from it inherits that. So the platform encodes the body
- * between the node and the caller, as it would for a plain object.
+ * Returns a response that the platform encodes between the node and the caller, as it would for a plain object. The
+ * option `encodeBody` of the class's response can't be read, but a response that is constructed from it inherits the
+ * option.
  */
 function encoded(body: ReadableStream, length: BodySource["length"], original: Response): Response {
   const response = new Response(compressibleStream({ ...sourceOf(body), length }), original);

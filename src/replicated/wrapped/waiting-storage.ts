@@ -23,13 +23,13 @@ import { transactionHandle } from "./transaction-handle.ts";
 type Method = (...args: unknown[]) => unknown;
 type Cursor = ReturnType<SqlStorage["exec"]>;
 
-/** So many entries of a list share the transaction of a lazy segment. */
+/** How many entries of a list a lazy segment reads in one transaction. */
 const listedAtOnce = 64;
 
 /** @param storage works only within a segment */
 export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
   const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inSegment(work, keys);
-  /** Returns the life of code that has resumed unseen. */
+  /** Returns the instance's `Life` if the running code has resumed unseen, and otherwise undefined. */
   const unseen = (): Life | undefined => (access().scope === null ? access().life : undefined);
   const inSegments = (method: Method): Method => {
     return (...args) => use(() => method(...args));
@@ -96,7 +96,10 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   } as GuardedStorage;
 }
 
-/** A transaction needs a whole segment. */
+/**
+ * Runs `storage.transaction()`. It needs a whole segment, because a lazy segment has a separate transaction for each
+ * use of the storage.
+ */
 async function transact({ sql }: GuardedStorage, access: Access, work: Method): Promise<unknown> {
   const { life } = access;
   if (life === undefined) return access.present();
@@ -114,7 +117,10 @@ function wrapped(owner: object, names: readonly string[], wrap: (method: Method)
   return Object.fromEntries(names.map((name) => [name, wrap(Reflect.get(owner, name) as Method)]));
 }
 
-/** Returns nothing for keys that the storage would first convert with code of the class. */
+/**
+ * Returns the keys that a call of the storage may use. Returns undefined if a key is neither a string nor a number,
+ * because its conversion could run code of the class.
+ */
 function keysIn(given: unknown): readonly string[] | undefined {
   const keys: readonly unknown[] = Array.isArray(given) ? given : [given];
   // `kv` takes an array for one key.

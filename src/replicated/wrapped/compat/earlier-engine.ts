@@ -36,7 +36,7 @@ function start(host: EngineHost): WrappedEngine {
     refused: (error) => access.scope?.refused(error),
     committed: () => {
       const { scope } = access;
-      // Code of an earlier call can resume during the present one, and commits nothing of that.
+      // Code of an earlier call can resume during the present call. It must not commit the present call's writes.
       if ((presentRun() ?? scope?.run) === scope?.run) scope?.commits?.reached();
     },
     webSocketMessage: (socket, message) => node().webSocketMessage(socket, message),
@@ -68,7 +68,10 @@ function createHibernation({ ctx, own, env, group, access, node, failed }: Engin
   return hibernation;
 }
 
-/** A wrapped class has neither `this.after` nor `this.schedule`. */
+/**
+ * Replaces the advice in an error with advice that suits a wrapped class, which has neither `this.after` nor
+ * `this.schedule`.
+ */
 function withPlainAdvice(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   if (error.message.endsWith("this.after().")) {
@@ -81,10 +84,13 @@ function withPlainAdvice(error: unknown): unknown {
   return error;
 }
 
-/** An isolate has one environment. */
+/** The environments for which the warning was logged. An isolate has one environment, and so warns once. */
 const warned = new WeakSet<object>();
 
-/** An earlier `RAFT_FORMAT` is a choice, as during an upgrade. A missing one, or missing Node.js compatibility, is an oversight. */
+/**
+ * Warns that the class's calls can't wait, unless `RAFT_FORMAT` is set to an earlier format. That is a deliberate
+ * choice, as during an upgrade. A missing `RAFT_FORMAT`, or missing Node.js compatibility, is an oversight.
+ */
 function warnOfEarlierMode(className: string, objectName: string, env: object): void {
   if (warned.has(env) || ("RAFT_FORMAT" in env && !mayWrite(env, "0.5"))) return;
   warned.add(env);

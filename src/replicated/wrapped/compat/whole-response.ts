@@ -12,23 +12,24 @@ import { type PackedResponse, readBody, splitResponse } from "../../codec/http.t
 import type { Ticket } from "../../compat/relay/ticket.ts";
 
 /**
- * The node does nothing else while it reads a body. A complete one takes many events, and a busy machine can pause between any two.
- * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
+ * The node does nothing else while it reads a body. Even a complete body takes many events, and a busy machine can
+ * pause between any two. So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most`
+ * checks in total.
  */
 const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
 /**
- * A leader that waits for `bodyChecks.most` at one endless body after another misses its probes. So for `forMs` after
- * the first, it gives up after fewer checks.
+ * A leader that spends `bodyChecks.most` checks on one endless body after another misses the probes of its health. So
+ * for `forMs` after such a body, it gives up after fewer checks.
  */
 const afterEndless = { forMs: 10_000, most: 4 };
 
-/** When an object has last waited in vain for `bodyChecks.most`. */
+/** When an object last gave up on a body after all of its `bodyChecks.most` checks. */
 export interface EndlessBodies {
   lastMs: number;
 }
 
 /**
- * Call it within the run, so that the code behind a stream belongs to that.
+ * Call it within the run of the class's `fetch`, so that the code which produces a streamed body belongs to that run.
  *
  * @param progress is called for each chunk
  * @param timeMs the time of the call
