@@ -39,7 +39,7 @@ export interface ForeignKey {
   /** The parent's name in lower case (`folded`), because SQLite ignores the case of names. */
   readonly parent: string;
   readonly from: readonly string[];
-  /** Empty for the primary key. */
+  /** The parent's columns. Empty if the key refers to the parent's primary key. */
   readonly to: readonly string[];
 }
 
@@ -76,7 +76,7 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
  */
 const options = ["content", "content_rowid", "columnsize"] as const;
 
-/** Returns the value of an option of a virtual table, as SQLite compares names. */
+/** Returns the case-folded value of an option of a virtual table. */
 export function optionOf({ sql }: SchemaEntry, option: (typeof options)[number]): string | undefined {
   const tokens = tokensOf(sql);
   const isOption = (key = ""): boolean => key !== "" && options.find((name) => name.startsWith(key)) === option;

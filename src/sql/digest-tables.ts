@@ -41,15 +41,18 @@ export interface Shape {
    * value is an integer.
    */
   readonly details?: string;
-  /** Whether the sizes of texts count, too. JavaScript reads invalid UTF-8 like the longer text that has replaced it. */
+  /**
+   * Whether the sizes of texts are hashed too. JavaScript reads invalid UTF-8 as replacement characters, so only the
+   * size tells it from a longer text that really has those characters.
+   */
   readonly hasSizes?: true;
 }
 
-/** So many bytes take as long as a short row. */
+/** Hashing this many bytes counts as the work of one short row. */
 const bytesPerRow = 512;
 /** The most columns of a table, and of the result of a statement (Durable Objects docs, "Limits"). */
 const maxColumns = 100;
-/** A position travels in a header, so it has only so many characters or bytes of a key. */
+/** The most characters or bytes of a key that a position may have, because it travels in a header. */
 const maxKeyLength = 128;
 const selectColumns = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
 
@@ -61,7 +64,7 @@ export function digestTables(sql: Sql, tables: readonly string[], from: string, 
   return digestRows(sql, tables, from, work, () => {});
 }
 
-/** The same with further values for the rows. */
+/** Like `digestTables`, but `addRelated` can add further values to the hash. */
 export function digestRows(
   sql: Sql,
   tables: readonly string[],
@@ -73,8 +76,8 @@ export function digestRows(
 }
 
 /**
- * The same for a caller that caches the shapes, because it knows when its tables change. For small tables, reading the
- * columns takes longer than reading the rows.
+ * Like `digestRows`, for a caller that caches the shapes, because it knows when its tables change. For small tables,
+ * reading the columns takes longer than reading the rows.
  */
 export function digestShapes(
   sql: Sql,
@@ -110,7 +113,10 @@ export function versionOf(shapes: readonly Shape[]): string {
   return version.value;
 }
 
-/** In the order of their names. A table without a primary key has no order that all nodes share, and is left out. */
+/**
+ * Returns the shapes of these tables, sorted by name. A table without a primary key has no order that all nodes share,
+ * and is left out.
+ */
 export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
   const shapes = tables.toSorted().map((table) => {
     const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();
@@ -121,9 +127,10 @@ export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[
 }
 
 /**
- * The same for a table whose nodes also agree on which numbers are integers, and on the rowids, which are then its key.
+ * Like `readShapes`, for one table on which the nodes also agree about the rowids, and about which numbers are
+ * integers. The rowid is then the key.
  *
- * @param rowid its name, if it is not a column
+ * @param rowid the name of the rowid, if it is not a column
  */
 export function readExactShape(sql: Sql, table: string, rowid: string | undefined): Shape | undefined {
   const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();

@@ -73,14 +73,15 @@ export function readExact(
     const rest = readExact(sql, columns.slice(maxValues), source, values);
     return readExact(sql, columns.slice(0, maxValues), source, values).map((row, at) => row.concat(rest[at] ?? []));
   }
-  // Nearly all values are exact as they are, and the marked form takes twice as long.
+  // Nearly all values are exact when they are read in the plain way, and the lossless form (`markedForm`) takes twice
+  // as long.
   const plain = [...select(sql, columns.map(plainForm), source, values)];
   if (!plain.some((row) => row.some((value) => typeof value === "string" && value.includes(replacement)))) return plain;
   plain.length = 0;
   return [...streamExact(sql, columns, source, values)];
 }
 
-/** The same, one row at a time. Read all of them, because only that ends the statement. */
+/** Like `readExact`, but yields one row at a time. Read all rows, because only that ends the statement. */
 export function* streamExact(
   sql: Sql,
   columns: readonly ReadColumn[],

@@ -11,13 +11,16 @@ import type { Sql, SqlCursor, SqlRow, SqlValue } from "../state-machine.ts";
 export type Value = SqlValue | Uint8Array;
 
 export interface RowTarget {
-  /** As SQL names them. */
+  /** The names of the table and its columns, exactly as they go into the statement. */
   readonly table: string;
   readonly columns: readonly string[];
   readonly insertion: "INSERT" | "INSERT OR ABORT" | "INSERT OR REPLACE";
 }
 
-/** How the values of a column follow from the first one. */
+/**
+ * How a column's values follow from its value in the first row: they are all equal, rise by one per row, or have no
+ * pattern.
+ */
 type Course = "same" | "rising" | "free";
 
 /** The most parameters of a statement in a Durable Object (Durable Objects docs, "Limits"). */

@@ -86,7 +86,7 @@ export function isOwnName(name: string): boolean {
   return local.test(name) || ofParts.test(name);
 }
 
-/** The same in SQL. */
+/** Returns an SQL condition that tests a column as `isOwnName` tests a name. */
 export function isOwnNameIn(column: string): string {
   const names = [...localNames, ...partNames];
   const patterns = prefixes.map((prefix) => `${column} GLOB '${prefix}*'`);

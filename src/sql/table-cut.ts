@@ -31,7 +31,7 @@ interface Side {
   readonly columns: readonly string[];
 }
 
-/** The names of all that the cuts of snapshots add to the database begin with these. */
+/** The prefixes of the tables and triggers that the cuts of snapshots add to the database. */
 export const cutPrefixes = ["raft_cut_", "raft_cursor_"];
 
 /** The most rows on a page. */

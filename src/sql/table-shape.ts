@@ -27,7 +27,10 @@ export interface TableShape {
   /** The key, and then all other columns that are not generated. */
   readonly columns: readonly string[];
   readonly affinities: ReadonlyMap<string, Affinity>;
-  /** For a trigger: conditions of which one holds for each row `t` that is in the way of the row `NEW`. */
+  /**
+   * SQL conditions for a trigger. Each existing row `t` that has the same unique key as the row `NEW` matches at least
+   * one of them.
+   */
   readonly conflicts: readonly string[];
   /**
    * Whether those conditions can miss rows. In a trigger before an insert, `NEW` has neither its rowid yet nor the
