@@ -32,7 +32,10 @@ export function readLocation(cf: unknown): Location | null {
   return place.every(Number.isFinite) ? place : null;
 }
 
-/** For `internalHeader.from`. Whole degrees say no more about a caller than its data center does. */
+/**
+ * Encodes a caller's place for `internalHeader.from`. It rounds to whole degrees, which reveal no more about the caller
+ * than its data center does.
+ */
 export function encodeLocation([longitude, latitude]: Location): string {
   return `${Math.round(longitude)},${Math.round(latitude)}`;
 }
@@ -66,7 +69,7 @@ export function remoteness([longitude, latitude]: Location, other: Location | un
 }
 
 const earthDiameterKm = 12_742;
-/** The line through the round trips that were measured between regions (docs/internals/testing-network.md). */
+/** A linear fit of the round trips that were measured between regions (docs/internals/testing-network.md). */
 const [baseMs, msPerKm] = [4, 0.0175];
 
 export function estimateRoundTripMs(one: Location, other: Location): number {

@@ -14,7 +14,7 @@ const plainCharacters = /[ !#-[\]-\uffff]*/y;
 const escapes = /(?:\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})[ !#-[\]-\uffff]{0,16}){1,256}/y;
 const scalar = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y;
 const word = /[^\s,:[\]{}"]{1,24}/y;
-/** Such as the spaces of web pages, and byte order marks within a text. */
+/** Invisible characters, such as the non-breaking spaces of web pages, and byte order marks within a text. */
 const invisible = /[\p{Z}\p{C}]/u;
 const otherQuotes = "'`\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb";
 

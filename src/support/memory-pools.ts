@@ -31,15 +31,15 @@ export type PoolRule = {
 const rules = {
   /** Large effects of replicated objects that are under way. */
   effects: { policy: "wait", rank: 1, floorMiB: 0, capMiB: 24 },
-  /** Their results, from their arrival until the log has them. */
+  /** The results of effects, from their arrival until the log has them. */
   effectResults: { policy: "wait", rank: 2, floorMiB: 0.5, capMiB: 16 },
   /** Bodies of requests in the Worker, with what is parsed from them. */
   bodies: { policy: "wait", rank: 3, floorMiB: 1, capMiB: 40 },
-  /** The same for short bodies, which must not wait behind long ones. */
+  /** Short bodies of requests, which must not wait behind long ones. */
   shortBodies: { policy: "wait", rank: 4, floorMiB: 1, capMiB: 16, maxWaiting: 1000 },
-  /** The same for imports, restores and backups. They take so long that other bodies must not wait behind them. */
+  /** The bodies of imports, restores and backups. They take so long that other bodies must not wait behind them. */
   imports: { policy: "wait", rank: 5, floorMiB: 0, capMiB: 24 },
-  /** The same for requests that wait for a lock or an election, which can take any time. */
+  /** The bodies of requests that wait for a lock or an election, which can take any time. */
   waiters: { policy: "wait", rank: 5, floorMiB: 0.5, capMiB: 24 },
   /** The pages of exports and of etcd's snapshots. An export can feed an import, so they can't share a pool. */
   exports: { policy: "wait", rank: 6, floorMiB: 0, capMiB: 24 },
@@ -71,15 +71,18 @@ const rules = {
   /** Pages of snapshots, until their receiver has answered. */
   snapshots: { policy: "wait", rank: 14, floorMiB: 0, capMiB: 24 },
 
-  /** Arguments that have arrived and wait: of calls through a binding, and messages to a replicated object. */
+  /**
+   * The arguments of calls through a binding, and the messages to a replicated object, that have arrived and are
+   * waiting.
+   */
   arguments: { policy: "refuse", floorMiB: 1, capMiB: 24 },
   /** Unanswered calls to replicated objects with their arguments, at their callers. */
   calls: { policy: "refuse", floorMiB: 0.5, capMiB: 32 },
-  /** The same for short ones, which long ones must not crowd out. */
+  /** Like `calls`, for short calls, which long calls must not crowd out. */
   shortCalls: { policy: "refuse", floorMiB: 2, capMiB: 24 },
   /**
-   * The same for the calls that replicated methods have deferred. No caller can retry those, so the floor equals the
-   * cap, and other pools can't crowd them out.
+   * The calls that replicated methods have deferred until their commit. No caller can retry those calls, so the floor
+   * equals the cap, and other pools can't crowd them out.
    */
   leftCalls: { policy: "refuse", floorMiB: 40, capMiB: 40 },
   /** Results of wrapped classes that are too large for a row, until their callers collect them. */
@@ -90,11 +93,11 @@ const rules = {
   outlines: { policy: "refuse", floorMiB: 0, capMiB: 16 },
   /** What an open stream retains: an observer's last value, or the largest and the unparsed requests in etcd's API. */
   retained: { policy: "refuse", floorMiB: 0.5, capMiB: 40 },
-  /** The open watches of etcd's streams that have many. */
+  /** The open watches of those etcd streams that have many watches. */
   watches: { policy: "refuse", floorMiB: 0.5, capMiB: 40 },
   /** The requests of the WebSockets that nodes serve. */
   sockets: { policy: "refuse", floorMiB: 1, capMiB: 32 },
-  /** As `commands`, for streams that have only a few. */
+  /** Like `commands`, for streams that have only a few commands. */
   fewCommands: { policy: "refuse", floorMiB: 1, capMiB: 20 },
   /** Messages of watches whose changes a compaction deletes before they are sent. A refused watch falls behind. */
   heldEvents: { policy: "refuse", floorMiB: 0.5, capMiB: 12 },

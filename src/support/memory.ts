@@ -51,7 +51,8 @@ export interface AnswerHolder {
 export const answerCopies = 3;
 
 /**
- * The memory for the reports of all groups in one survey of the deployment's health, if it covers as many as it may.
+ * The memory for the reports in one survey of the deployment's health, if the survey covers the largest allowed number
+ * of groups.
  */
 export const maxSurveyBytes = 16 * mebibyte;
 
@@ -72,7 +73,7 @@ const sweepMs = 100;
 class Pool {
   bytes = 0;
   readonly holders = new Set<Share>();
-  /** Those that wait to grow, the oldest first. */
+  /** The shares that are waiting for more memory, the oldest first. */
   waiting: Share[] = [];
   readonly rule: PoolRule;
   readonly floorBytes: number;
@@ -99,13 +100,17 @@ export function requestBytesFor(url: string): number {
 }
 
 /**
- * What an open watch takes in the Worker and at its node: one that only passes its events on, and one with the state of a waiter, an
- * observer or a stream of etcd's API. Measured for events and waiters in workerd 1.20261023.
+ * The memory of an open watch in the Worker and at its node. A `plain` watch only passes its events on. A `stateful`
+ * watch also has the state of a waiter, an observer or a stream of etcd's API. Measured for events and waiters in
+ * workerd 1.20261023.
  */
 export const watchBytes = { plain: 13 * 1024, stateful: 24 * 1024 } as const;
 export const maxWatchesBytes = 64 * mebibyte;
 
-/** What an open watch takes with the copies of its key and of the end of its range, which have this length together. */
+/**
+ * The memory of an open watch, including the copies of its key and of the end of its range. `keyBytes` is the length of
+ * both together.
+ */
 export function watchBytesFor(kind: keyof typeof watchBytes, keyBytes: number): number {
   return watchBytes[kind] + 6 * Math.max(0, keyBytes - 64);
 }

@@ -59,8 +59,9 @@ export function isWorkerContext(context: unknown): boolean {
 const lengthSymbol = Object.getOwnPropertySymbols(ReadableStream.prototype).find((one) => one.description === "length");
 
 /**
- * workerd has the length of a stream under a symbol, for `console.log`, but not with all autogates on (2026-12). Without it, a long
- * response of a wrapped or movable class arrives as a stream of unknown length.
+ * Whether the runtime exposes the length of a stream. workerd has it under a symbol, for `console.log`, but not when
+ * all of its "autogates", the switches for upcoming changes, are on (2026-12). Without the length, a long response of a
+ * wrapped or movable class arrives as a stream of unknown length.
  */
 export const showsLengths = lengthSymbol !== undefined;
 

@@ -7,11 +7,14 @@
  * the limits in `maxArgument`, so a huge argument can't block the isolate.
  */
 
-/** An object, or a member of one, without its content. */
+/** The bytes that are counted for each value or member, without its content. */
 const valueBytes = 16;
 /** An empty object or list in the heap, with the reference to it. */
 export const objectBytes = 64;
-/** The same for a string or an array of bytes. A string counts alike, because it is encoded into such an array. */
+/**
+ * An empty array of bytes in the heap, with the reference to it. A string counts the same, because it is encoded into
+ * such an array.
+ */
 const arrayBytes = 100;
 
 /**
@@ -20,7 +23,7 @@ const arrayBytes = 100;
  */
 const numbered = { bytesEach: 12, maxFirst: 1024, maxLast: 5000 } as const;
 
-/** What an object takes for the least and the greatest number among its names. */
+/** The memory of the list that V8 allocates for an object whose numeric names range from `first` to `last`. */
 export function numberedListBytes(first: number, last: number): number {
   return first <= numbered.maxFirst ? numbered.bytesEach * Math.min(last, numbered.maxLast) : 0;
 }
@@ -31,7 +34,10 @@ export const maxArgument = { bytes: 40 * 1024 * 1024, values: 1_000_000, levels:
 export interface Size {
   /** About its length when it is encoded. */
   readonly bytes: number;
-  /** What its objects take beside their content, which can be a thousand times that. */
+  /**
+   * The memory that the argument's objects take beside their content. It can be a thousand times the size of the
+   * content.
+   */
   readonly shapeBytes: number;
   /** Whether the count has ended at a limit. */
   readonly isExcessive: boolean;
@@ -81,7 +87,10 @@ function hiddenIn(value: object): readonly unknown[] {
   return Array.isArray(value) ? Object.values(value).slice(value.reduce<number>((items) => items + 1, 0)) : [];
 }
 
-/** Each character of a `String` is a member, and the time for the digits of a bigint grows faster than their number. */
+/**
+ * How much a value counts towards `maxArgument.values`. Each character of a `String` object is a member, and the time
+ * to convert a bigint grows faster than the number of its digits.
+ */
 function valuesIn(value: unknown): number {
   if (typeof value === "bigint") return Math.ceil((value.toString(16).length / 32) ** 2);
   // oxlint-disable-next-line unicorn/no-instanceof-builtins -- RPC passes such objects on
@@ -99,7 +108,10 @@ export function isHuge(value: unknown): boolean {
   return measure(value, 256 * 1024).isExcessive;
 }
 
-/** Each name can add a hidden class. Numbers come first, in their order. */
+/**
+ * The memory for the names of an object's members. Each name can add a hidden class in V8. `Object.keys` lists the
+ * numeric names first, in ascending order.
+ */
 function namesBytes(names: readonly string[]): number {
   const last = names.findLast((name) => /^\d+$/.test(name));
   return objectBytes * names.length + (last === undefined ? 0 : numberedListBytes(Number(names[0]), Number(last)));

@@ -13,7 +13,7 @@ import { slotFloorMiB } from "./memory-pools.ts";
 
 /** A request or a watch among the open ones. It counts until it is released, or the platform has ended its request. */
 export interface Slot {
-  /** Call it in the request that has entered. */
+  /** Call it from the request that has taken this slot. */
   release(): void;
 }
 

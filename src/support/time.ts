@@ -31,7 +31,7 @@ export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: numbe
   }
 }
 
-/** The same, but it then throws the error that `giveUp` returns. */
+/** Like `awaitUpTo`, but after `durationMs` it throws the error that `giveUp` returns. */
 export async function awaitOrThrow<Result>(
   work: Promise<Result>,
   durationMs: number,
@@ -113,7 +113,7 @@ export class Backoff {
   }
 }
 
-/** So many characters or bytes are worked on before other events may run. */
+/** How many characters or bytes a computation processes before it lets other events run. */
 const breakAfter = 64 * 1024;
 
 /** Decides when a long computation has to pause, so that other requests of this isolate come between its parts. */
