@@ -39,9 +39,10 @@ export interface CommittedCommand {
 }
 
 /**
- * Takes a result that `apply` does not return, because reading it takes long. If a caller of this node waits for the
- * command at this index, `begin` is called at once. The node then takes all steps, the others of which may come after
- * further commands, and the last one returns the result. Those commands must not delete what it still has to read.
+ * Lets `apply` deliver a result later, because reading it takes long. If a caller of this node waits for the command at
+ * this index, `begin` is called at once, and returns the steps that read the result. The node runs all of them, and the
+ * last one returns the result. Further commands may be applied between the steps, and must not delete what the steps
+ * still have to read.
  */
 export type FinishLater = (index: number, begin: () => LateSteps) => void;
 
@@ -102,10 +103,10 @@ export interface StateMachine extends StateMachineHooks {
    * Applies committed commands in order, and returns the result of each as bytes. It runs in the transaction that
    * stores the applied index, so each command takes effect exactly once. Return a result for an invalid command too,
    * and never throw: an exception means a broken invariant. It undoes the transaction and restarts the node with a new
-   * state machine.
-   * A full or failing disk restarts the node even if this method catches the error.
+   * state machine. A full or failing disk restarts the node even if this method catches the error.
    *
-   * @param finishLater takes long results, in whose places `apply` returns any bytes. Without it, return all results.
+   * @param finishLater takes long results. For such a command, `apply` may return any bytes as a placeholder.
+   * Without `finishLater`, return all results.
    */
   apply(commands: readonly CommittedCommand[], finishLater?: FinishLater): Uint8Array[];
 

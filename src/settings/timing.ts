@@ -31,9 +31,9 @@ export interface Timing {
   /** After this long without a request, the group becomes quiescent: no timers and no heartbeats. Missing: never. */
   readonly idleAfterMs?: number;
   /**
-   * The leader keeps its term while its group is quiescent, which then begins sooner. Missing: it does not. A write to
-   * an idle group then needs no election, but one more commit. If the leader has failed and no request notices it, a
-   * timer fires up to 30 s late.
+   * Whether the leader keeps its term while its group is quiescent. Default: false. With this option, the group becomes
+   * quiescent sooner, and a write to an idle group needs no election, but one more commit. If the leader has failed and
+   * no request notices it, a timer fires up to 30 s late.
    */
   readonly keepLeader?: boolean;
   /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
@@ -44,8 +44,9 @@ export interface Timing {
    */
   readonly quorumReads?: boolean;
   /**
-   * The Worker also repeats a single write without an idempotency key. Missing: its lost call is an ambiguous error. A
-   * write of 64 KiB or more is retried at the same leader only after 10 s, so it needs a longer timeout.
+   * Whether the Worker also retries a single write that has no idempotency key. Without this option, a lost call of
+   * such a write is an ambiguous error. A write of 64 KiB or more is retried at the same leader only after 10 s, so it
+   * needs a longer timeout.
    */
   readonly repeatWrites?: boolean;
   /**
