@@ -67,7 +67,7 @@ async function candidatesOf(command: Command, operands: readonly string[], last:
   return await keysOf(command, last);
 }
 
-/** Returns the objects of a class, or without one the classes. */
+/** Returns the names of a class's objects, or the names of the classes if `className` is undefined. */
 async function objectsOf(command: Command, className: string | undefined, prefix: string): Promise<Candidate[]> {
   const words = await contextOf(command).connection.administer(async (admin) =>
     className === undefined
@@ -91,7 +91,8 @@ async function keysOf(command: Command, prefix: string): Promise<Candidate[]> {
 
 /** Scripts that ask `raftctl complete` for each word. */
 export const completionScripts = {
-  // For bash a word also ends at ":" and "=", which keys have. Without blanks between them, the pieces are one word.
+  // bash also splits words at ":" and "=", which can occur in keys. So the script joins the pieces that have no blank
+  // between them.
   bash: `_raftctl() {
   local IFS=$'\\n' rest="$COMP_LINE" piece blanks last done
   local -a words=()

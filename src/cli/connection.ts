@@ -53,7 +53,10 @@ export class Connection {
    */
   private isOurs = false;
   private speaksEtcd: boolean;
-  /** The time of the first request that may write, from which `tied` counts. */
+  /**
+   * The time of the command's first request that may write. `tied` adds the time since then to each later write, so
+   * that a group which was created meanwhile refuses that write.
+   */
   private firstWriteMs: number | undefined;
 
   constructor(settings: Settings, timeoutMs = defaultTimeoutMs) {
@@ -62,7 +65,7 @@ export class Connection {
     // Only etcd has users.
     this.speaksEtcd = settings.etcd === true || settings.user !== undefined;
     parseJsonWith(parseResponse);
-    // All concurrent calls listen to it.
+    // All concurrent calls listen to this signal, so turn off Node's warning about too many listeners.
     setMaxListeners(0, this.absent.signal);
   }
 
@@ -78,7 +81,10 @@ export class Connection {
     return group === undefined ? url : `group ${group} at ${url}`;
   }
 
-  /** Runs `action` with the store. If the server turns out to be etcd, nothing has happened yet, and `action` runs again. */
+  /**
+   * Runs `action` with the store. If it fails because the server turns out to be etcd, it has had no effect, and runs
+   * again over etcd's API.
+   */
   async run<Result>(action: (store: Store) => Promise<Result>): Promise<Result> {
     if (this.speaksEtcd) return await action(this.etcd());
     const url = new URL(this.settings.url);
@@ -100,7 +106,7 @@ export class Connection {
     }
   }
 
-  /** Runs `action` with the routes that only durable-raft has. Its requests get these further headers. */
+  /** Runs `action` with the routes that only durable-raft has, and adds `headers` to its requests. */
   async administer<Result>(action: (admin: RaftAdmin) => Promise<Result>, headers?: HeaderList): Promise<Result> {
     try {
       return await action(this.admin(headers));

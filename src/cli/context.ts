@@ -114,7 +114,10 @@ export function spanOf(
   return end === undefined ? { key: toKey(key, notation) } : { start, end: toBytes(end, notation) };
 }
 
-/** A zero byte is the first key. As the end of a range it is the end of all keys, as in etcd. */
+/**
+ * Whether a key is a single zero byte. As in etcd, that is the first possible key, and as the end of a range it means
+ * that the range has no upper bound.
+ */
 export function isZero(key: Span["start"]): boolean {
   return key === "\0" || (key instanceof Uint8Array && key.join() === "0");
 }

@@ -89,7 +89,8 @@ export async function askSecret(question: string): Promise<string | undefined> {
 /**
  * Asks before something that cannot be undone. Without a terminal, `--yes` must be given.
  *
- * @param yes the command's `--yes`. A script can run at a terminal too, where a question would stop it, so no caller may leave it out.
+ * @param yes the command's `--yes`. Every caller must offer that option, because a script can run at a terminal too,
+ * and a question would block it
  */
 export async function confirm(question: string, yes: boolean | undefined): Promise<void> {
   if (yes === true) return;

@@ -33,7 +33,7 @@ process.stderr.on("error", () => {});
 void run().catch(report);
 
 async function run(): Promise<void> {
-  // Node has this character in place of bytes that are not UTF-8.
+  // Node replaces the bytes of an argument that are not UTF-8 with U+FFFD.
   const broken = process.argv.slice(2).findIndex((word) => word.includes("\uFFFD"));
   if (broken >= 0) {
     const hint = "Write its bytes with --hex or --base64.";
@@ -109,7 +109,10 @@ const replacements: Readonly<Record<string, string>> = {
   snapshot: "`raftctl backup` and `raftctl restore` save and restore a group.",
 };
 
-/** The message has a second line if commander knows a similar word. */
+/**
+ * Splits an error of commander into a message and a hint. Its text has a second line if commander suggests a similar
+ * command or option.
+ */
 function describeUsageError(error: CommanderError): { readonly message: string; readonly hint: string } {
   const { code } = error;
   const [message = "", suggestion = ""] = messageOf(error)

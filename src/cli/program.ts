@@ -60,7 +60,7 @@ export function createProgram(): Command {
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false, visibleGlobalOptions: usedGlobalOptions })
     .version(manifest.version, "--version", "print the version")
     .addHelpText("after", help)
-    // `main.ts` prints errors, those of commander like all others.
+    // commander must not print its errors, because `main.ts` prints them like all other errors.
     .configureOutput({ outputError: () => {} })
     .exitOverride();
   addGlobalOptions(program);

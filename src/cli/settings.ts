@@ -65,7 +65,8 @@ export function resolveSettings(
 }
 
 /**
- * `RAFT_GROUP=$UNSET` selects another group than the script meant, so the user is told what replaces an empty variable.
+ * Returns a warning for each empty variable, which names the setting that is used instead. A script with
+ * `RAFT_GROUP=$UNSET` would otherwise work on the wrong group without notice.
  *
  * @param unset the options that the command uses, and that were not given
  */

@@ -52,7 +52,7 @@ export interface PastChange extends Change {
 export interface Copy extends Pick<Entry, "keyBytes" | "value" | "contentType" | "metadata" | "lease"> {
   /** Whether a number of the metadata has lost digits. */
   readonly isRounded?: boolean;
-  /** The remaining lifetime of the key. Null if it never expires, or if that of its lease is unknown. */
+  /** The remaining lifetime of the key. Null if it never expires, or if the remaining time of its lease is unknown. */
   readonly ttlMs: number | null;
 }
 
@@ -82,7 +82,7 @@ export interface Candidacy {
 export interface Won {
   /** The fencing token, which is the revision that created the keys. */
   readonly token: number;
-  /** The holder's key in each queue. */
+  /** The holder's key in each queue that it has entered. Over etcd's API it can enter two queues (`etcd/enter.ts`). */
   readonly keys: readonly string[];
 }
 

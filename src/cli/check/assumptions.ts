@@ -15,11 +15,13 @@ import { failed, type Outcome, passed, skipped, type VerdictId, warned } from ".
 const platformChanged = "The platform differs from what this release assumes. Report it with the JSON.";
 const notProbed = skipped("No node could be measured.");
 /**
- * For how many heartbeats `checkAlarms` sends no request. Cloudflare ends a chain of requests at a depth of 16, so this
- * many heartbeats would exceed that depth if each continued the chain of the one before.
+ * The number of heartbeats during which `checkAlarms` sends no request. Cloudflare limits a chain of requests, in which
+ * each causes the next, to a depth of 16. If each heartbeat continued the chain of the previous heartbeat, 20 would
+ * exceed that limit.
  */
 const quietHeartbeats = 20;
 const maxQuietMs = 12_000;
+/** How long `checkDisconnects` waits for a client to appear in the queue of a lock, or to disappear from it. */
 const maxNoticeMs = 5000;
 
 export function assessClocks({ nodes, probes }: NodeSurvey, isLocal: boolean): Outcome {

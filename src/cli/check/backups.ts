@@ -71,9 +71,10 @@ async function contentOf(client: RaftClient, signal: AbortSignal): Promise<Map<s
 }
 
 /**
- * Checks that the cron trigger runs. No caller can fire it, so this looks for its traces: each run backs up the system
- * group if that group has changed. If the system group has an old change that no backup contains, no run has succeeded
- * since that change. Each check leaves such a change for the next check, namely the record of its deleted group.
+ * Checks that the cron trigger runs. A client can't fire the trigger, so this looks at its results: each run backs up
+ * the system group if that group has changed. If the system group has an old change that no backup contains, no run has
+ * succeeded since that change. Each check deletes its temporary group, which changes the system group, so the next
+ * check has a change to look for.
  */
 export async function checkTrigger(scratch: Scratch): Promise<Outcome> {
   const [system, { signal }] = [scratch.client(systemGroup), scratch];

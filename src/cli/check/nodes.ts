@@ -22,17 +22,19 @@ export interface NodeProbe {
   readonly clock_offset_ms: number;
   readonly clock_margin_ms: number;
   readonly calls_at_once: number;
-  /** Missing before 0.5.0. */
+  /**
+   * How many calls from two events of one object ran at once. Missing if the deployment runs a release before 0.5.0.
+   */
   readonly object_calls_at_once?: number | null;
   readonly timer_fired: boolean;
   /** Whether each undocumented behaviour of the runtime still holds. Missing if the deployment runs 0.3.0. */
   readonly runtime?: Readonly<Record<string, boolean | null>>;
 }
 
-/** `GET /cluster` has more fields than the client's type. */
+/** The state of a node, with fields that `GET /cluster` returns but the client's type omits. */
 export interface TimedNode extends NodeState {
   readonly timing?: { readonly heartbeat_ms: number; readonly election_min_ms: number };
-  /** Null without lease reads. */
+  /** Null if lease reads are off. */
   readonly lease?: object | null;
 }
 
@@ -61,8 +63,8 @@ export async function surveyNodes(scratch: Scratch): Promise<NodeSurvey> {
 }
 
 /**
- * Returns the status of the group once it has a leader and all nodes respond, or else the third status. A single late
- * response makes a node look unreachable in one status.
+ * Returns the status of the group once it has a leader and all nodes respond. It reads the status up to three times,
+ * because a single late response makes a node look unreachable. The third status is returned whatever it shows.
  */
 export async function settledState(scratch: Scratch): Promise<GroupState> {
   const { admin, signal } = scratch;

@@ -49,8 +49,8 @@ export interface CheckPlan {
 }
 
 /**
- * The time for all steps together. The command promises that a check without a soak takes at most two minutes. Those
- * include the cleanup, and 5 s for the start of the program and for writing the report.
+ * The time limit for all steps together. A check without a soak must end within two minutes. That time also has to
+ * cover the cleanup, and 5 s for starting the program and writing the report.
  */
 const maxStepsMs = 115_000 - maxCleanupMs;
 /** The further time that a soak gets, because it can begin its last round just before `soakMs` has passed. */

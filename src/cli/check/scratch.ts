@@ -23,7 +23,10 @@ export interface CheckedDeployment {
   readonly opensSocket?: (group: string, signal: AbortSignal) => Promise<boolean>;
 }
 
-/** Longer than two elections with the timing for several continents. */
+/**
+ * The timeout of a client's call. It is longer than two elections take in a group whose timeouts are set for nodes on
+ * several continents.
+ */
 const callTimeoutMs = 15_000;
 export const maxCleanupMs = 15_000;
 const maxAttempts = 3;
@@ -44,7 +47,7 @@ export class Scratch {
   readonly group: string;
   readonly admin: RaftAdmin;
   requests = 0;
-  /** The groups that may exist. */
+  /** The groups that this check has tried to create, and that the cleanup must therefore delete. */
   private readonly created = new Set<string>();
 
   constructor(deployment: CheckedDeployment, group: string, interrupt: AbortSignal, deadline: AbortSignal) {
@@ -69,7 +72,7 @@ export class Scratch {
     return connect({ url, token, group, fetch, timeoutMs: callTimeoutMs });
   }
 
-  /** Throws the reason of the signal after it has aborted. */
+  /** Waits for `durationMs`. If `signal` aborts, it stops early and throws the signal's reason. */
   async wait(durationMs: number): Promise<void> {
     for (let leftMs = durationMs; leftMs > 0 && !this.signal.aborted; leftMs -= 250) await pause(Math.min(250, leftMs));
     this.signal.throwIfAborted();
@@ -98,7 +101,10 @@ export class Scratch {
     return (await response.json()) as Result;
   }
 
-  /** Deletes nothing if the group has no backups. Throws `not_found` in a release without the routes of the check. */
+  /**
+   * Deletes the backups of a scratch group, if it has any. Throws `not_found` if the deployment runs an older release
+   * that does not have this route.
+   */
   async deleteBackups(group: string, signal: AbortSignal): Promise<void> {
     const response = await new RaftAdmin(this.client(group)).request("scratch-backups", { method: "DELETE", signal });
     await response.text();

@@ -60,7 +60,7 @@ export interface Verdict extends Outcome {
   readonly title: string;
 }
 
-/** Null where nothing was measured. */
+/** One row of the report's table of nodes. A field is null if it was not measured. */
 export interface NodeRow {
   readonly id: string;
   readonly role: string;

@@ -38,7 +38,10 @@ export class WatchedChanges {
     this.watch.close();
   }
 
-  /** Waits for the last acknowledged write. Returns one line for each violation. */
+  /**
+   * Waits up to `maxDelayMs` for the watch to report the last acknowledged write, and then compares its changes with
+   * `operations`. Returns one line for each violation.
+   */
   async compare(scratch: Scratch, operations: readonly KeyOperation[]): Promise<string[]> {
     const written = operations.flatMap(({ call, completion }): SeenChange[] => {
       if (completion?.answer.kind !== "written" || !("key" in call)) return [];

@@ -21,7 +21,7 @@ export type LockOperation = Operation<LockCall, LockAnswer>;
 const keyClients = 3;
 const lockClients = 2;
 const keyCount = 2;
-/** Each client pauses after each call, which bounds the cost. */
+/** How long each client pauses after a call. The pause limits the number of requests, and so the cost of a check. */
 const thinkMs = 150;
 export const maxCallsPerSecond = ((keyClients + lockClients) * 1000) / thinkMs;
 const lockTtlMs = 6000;
@@ -48,7 +48,7 @@ export class Workload {
     ]);
   }
 
-  /** Waits for the open calls. */
+  /** Stops the clients, and waits until the calls in progress have ended. */
   async stop(): Promise<void> {
     this.isStopped = true;
     await this.running;
@@ -115,7 +115,7 @@ export class Workload {
     if (isReleased !== true && releaseMs > startMs + lockTtlMs) record("expire", startMs + lockTtlMs);
   }
 
-  /** Returns whether the call may have taken effect. */
+  /** Records the error of a failed call, and returns whether that call may still have taken effect. */
   private noteError(error: unknown): boolean {
     this.lastError = messageOf(error);
     return !(error instanceof RaftError) || error.ambiguous;

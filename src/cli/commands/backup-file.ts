@@ -118,8 +118,9 @@ async function companionsOf(
 }
 
 /**
- * Writes the exports of the sources one after another. Replaces a file only when all are complete. Only its owner can read a new
- * file. The result has the checksum `content` only for one source.
+ * Writes the exports of the source groups to `path`, one after another. An existing file is replaced only when all
+ * exports are complete, and a new file is readable only by its owner. The result includes the checksum `content` only
+ * if there is a single source.
  */
 export async function save(
   path: string,

@@ -75,8 +75,8 @@ async function listName(command: Command, flags: BackupFlags): Promise<void> {
 }
 
 /**
- * Saves the ordinary group and the partitions of a name. If both exist, the partitions are reported only on standard
- * error, because a script for the ordinary group expects one result on standard output.
+ * Saves the ordinary group and the partitions that `--group` names. If both exist, the partitions are reported only on
+ * standard error, because a script that backs up the ordinary group expects a single result on standard output.
  */
 async function saveNameToBucket(command: Command, flags: BackupFlags): Promise<void> {
   const { partitions, hasOwn } = await selectGroups(command, { count: flags.partitions });

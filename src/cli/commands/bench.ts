@@ -16,7 +16,7 @@ interface BenchFlags {
 interface Measurement {
   readonly name: string;
   readonly perSecond: number;
-  /** Sorted. */
+  /** The duration of each call, in ascending order. */
   readonly durationsMs: readonly number[];
 }
 

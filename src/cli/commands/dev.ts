@@ -59,7 +59,10 @@ export function addDevCommand(program: Command): void {
     });
 }
 
-/** The cluster comes from the project's own copy of the package, because it must share classes with the project's Worker. */
+/**
+ * Loads the code of the local cluster from the project's own copy of the package, because that code must share classes
+ * with the project's Worker.
+ */
 async function loadFromProject(): Promise<DevModule> {
   if (process.versions.node.localeCompare(minNode, "en", { numeric: true }) < 0) {
     const hint = "Update Node, or give the project its own: `npm install --save-dev node@24`, then `npm start`.";

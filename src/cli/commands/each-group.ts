@@ -28,7 +28,7 @@ export function addGroupFlags(command: Command): Command {
     .option("--dry-run", "only print what would be done");
 }
 
-/** The same context, whose output names its group. */
+/** Returns a copy of the context that adds the name of its group to the output. */
 export function labelled(context: Context): Context {
   return { ...context, output: new GroupOutput(context.output, context.connection.group ?? "") };
 }
@@ -44,13 +44,16 @@ export function reportWarning(context: Context, text: string): void {
   labelled(context).output.note(text, "yellow");
 }
 
-/** The error for an id that the command has found in none of its groups. */
+/** Returns the error for a node id that is not a member of any group that the command has visited. */
 export function unknownNode(command: Command, id: string): CliError {
   const where = command.opts<GroupFlags>().allGroups === true ? "any group" : contextOf(command).connection.name;
   return new CliError(`${id} is not a member of ${where}.`, exitCode.unmet);
 }
 
-/** A group that fails does not stop the others. The system group comes first, because it has the list of the others. */
+/**
+ * Runs `work` in the chosen group, or in every group with `--all-groups`. A failure in one group does not stop the work
+ * in the others. The system group comes first, because it stores the list of groups.
+ */
 export async function forEachGroup(
   command: Command,
   work: (context: Context) => Promise<void>,
@@ -79,7 +82,10 @@ export async function forEachGroup(
   throw new CliError(message, dryRun === true ? code : exitCode.ambiguous, hint);
 }
 
-/** A partition that fails does not stop the others. The output of `work` names its partition. */
+/**
+ * Runs `work` in each partition, and adds the partition's name to its output. A failure in one partition does not stop
+ * the work in the others.
+ */
 export async function forEachPartition(
   command: Command,
   partitions: readonly string[],
@@ -98,7 +104,10 @@ export async function forEachPartition(
   throw isPartlyDone ? new CliError(message, exitCode.ambiguous, hint) : new CliError(message, code);
 }
 
-/** Returns the exit code. Throws what must end the whole command, such as a signal. */
+/**
+ * Prints the failure of one group, and returns its exit code. Rethrows an error that must end the whole command, such
+ * as an interruption by a signal.
+ */
 function reportFailure(context: Context, error: unknown): number {
   if (!(error instanceof RaftError || error instanceof CliError)) throw error;
   reportWarning(context, messageOf(error));

@@ -88,8 +88,9 @@ async function restore({ connection, className, object, options, warn }: Visit, 
 }
 
 /**
- * Runs `inGroups`, and then the operation on each object. The groups come first, because the alarm of a restored object may use them.
- * A failure does not stop the rest. Scripts expect one result for each group on standard output, so objects get only notes.
+ * Runs `inGroups`, and then the operation on each object. The groups come first, because the alarm handler of a
+ * restored object may use them. A failure does not stop the remaining work. Scripts expect one result for each group on
+ * standard output, so objects are reported on standard error.
  */
 export async function inGroupsAndObjects(
   command: Command,

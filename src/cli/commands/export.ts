@@ -79,8 +79,8 @@ async function exportTo(
   let keys = 0;
   let unknown = 0;
   let privateKeys = 0;
-  // Whether the export has a key of the prefix itself. Private keys remain when their prefix is deleted, so counting
-  // them would suppress the question before a file is emptied.
+  // Whether the export has a key that begins with the prefix. If it has none, the user is asked before a file with keys
+  // is replaced. The prefix's private keys do not count, because they remain after the prefix's own keys are deleted.
   let hasOwnKeys = false;
   const span = prefix === "" ? { all: true as const } : { prefix: toBytes(prefix) };
   let total = 0;

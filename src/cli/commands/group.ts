@@ -80,8 +80,8 @@ async function putGroup(name: string, flags: PutFlags, command: Command): Promis
   const keepSeconds = keep === undefined ? undefined : Math.ceil(keep / 1000);
   const settings = { nodes, keep_seconds: keepSeconds, keep_revisions: keepRevisions, max_bytes: maxBytes };
   const partitioned = partitions !== undefined;
-  // A `Connection` marks each write after its first one as a retry, which a group refuses if it was created after that
-  // first write. So each group gets a new connection.
+  // A `Connection` marks all writes after its first as retries. A group that was created after that first write would
+  // refuse such a retry. So each group gets a new connection.
   const put = (group: string): Promise<Group> =>
     contextOf(command).connection.administer((admin) => admin.putGroup(group, settings, { recreate, partitioned }));
   if (partitions === undefined) return await print(await showElapsed("changing the group", put(name)), context);
@@ -101,7 +101,8 @@ async function deleteGroup(name: string, { yes, epoch, partitions }: DeleteFlags
     return await printDeletion(await showElapsed("deleting the group", remove(name)), context);
   }
   const names = partitionNames(name, partitions);
-  // With a wrong count, the deletions would succeed and leave all data in place.
+  // The names of the partitions depend on their number. With a wrong `--partitions`, the deletions would succeed and
+  // leave all data in place. So check that the first partition exists, or has existed.
   await context.connection
     .administer((admin) => admin.getGroup(names[0]))
     .catch((error: unknown) => {

@@ -32,7 +32,7 @@ interface ImportFlags extends FileChoices {
   readonly keepExisting?: boolean;
 }
 
-/** The size of one request. It is below the default limits of etcd and nginx. */
+/** The maximum size of one request. It is below the default limits of etcd and nginx. */
 const maxRequestBytes = 1_000_000;
 /**
  * The bytes of JSON that each key adds to a request beside its own data: the field names and numbers of a conditional
@@ -41,14 +41,15 @@ const maxRequestBytes = 1_000_000;
 const frameBytes = 250;
 /** The number of concurrent requests. Their keys differ, so the order does not matter. */
 const lanes = 4;
+/** How many of the first rows the preview of `--dry-run` shows. */
 const firstRows = 10;
 /** The preview shows the last rows too, because totals and notes appear there. */
 const lastRows = 3;
 
 /**
- * The warning for a file with private keys, the store's own records below `_raft/`, such as the results of `once`. Such
- * a file comes from a store that an application has used. That application's clients may still rely on the revisions of
- * that store, which an import does not keep.
+ * The warning for a file that contains private keys. Private keys are the store's own records below `_raft/`, such as
+ * the results of `once`, so they show that an application has used the source store. That application may still rely on
+ * the source's revisions, which an import does not keep.
  */
 const withoutRevisions =
   "An export has no revisions, so fencing tokens, ETags and watch ids of its source are not valid in another group. `raftctl backup` and `raftctl restore` keep them safe.";

@@ -29,7 +29,7 @@ export function addLockCommands(program: Command): void {
     .argument("[command...]")
     .action(async (name: string, words: readonly string[], flags: HoldFlags) => {
       const context = contextOf(lock);
-      // As in `lock job -- $UNSET`.
+      // A script causes this with an unset variable, as in `lock job -- $UNSET`.
       if (words.length === 0 && process.argv.at(-1) === "--") {
         context.output.note("No command follows --, so the lock is held until Ctrl-C.", "yellow");
       }
@@ -108,7 +108,8 @@ async function hold(
     throw words.length === 0 ? error : failedBeforeCommand(error, isConflict ? conflictExitCode : undefined);
   } finally {
     endWait();
-    // A WebSocket waits without end for a silent server to confirm that it is closed.
+    // A closing WebSocket waits for the server's confirmation. If the server is silent, that wait would keep the
+    // process alive forever.
     setTimeout(() => process.exit(), closingMs).unref();
   }
 }

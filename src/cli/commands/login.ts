@@ -32,7 +32,7 @@ export function addLoginCommands(program: Command): void {
       const group = flags.group ?? servers[url]?.group;
       const server: ServerSettings = { token, group, user: flags.user, etcd: flags.etcd };
       warnOfExposure({ ...server, url });
-      // A wrong token is refused now, and not by the next command.
+      // Try the settings before storing them, so that a wrong token fails this command instead of the next.
       const trial = new Connection({ ...server, url }, connection.timeoutMs);
       await trial.run((store) => store.check()).catch((error: unknown) => classesInstead(trial, error));
       writeSettings(path, { url, servers: { ...servers, [url]: server } });

@@ -16,13 +16,15 @@ import { listGroups } from "./each-group.ts";
 import { partitionNames } from "./partitions.ts";
 
 export interface NamedGroups {
-  /** In the order of their indexes. Empty if the name has none. */
+  /** The group names of the partitions, in the order of their indexes. Empty if the name has no partitions. */
   readonly partitions: readonly string[];
   /** Whether an ordinary group has the name, too. */
   readonly hasOwn: boolean;
 }
 
-/** `status` must not wait long for a system group that is down. */
+/**
+ * The timeout for reading the directory. It is short, because `status` must not wait long if the system group is down.
+ */
 const lookupTimeoutMs = 4000;
 
 export function addPartitionsFlag(command: Command): Command {
@@ -69,7 +71,7 @@ export async function lookUp(context: Context, deleted = false): Promise<NamedGr
 }
 
 interface Choice {
-  /** Default: that of `--group`. */
+  /** The name to look up. It defaults to the value of `--group`. */
   readonly name?: string | undefined;
   /** The value of `--partitions`. */
   readonly count?: number | undefined;
@@ -77,7 +79,10 @@ interface Choice {
   readonly mayBeDeleted?: boolean;
 }
 
-/** The groups that a name selects. Beside partitions, an ordinary group counts only if it is in use. */
+/**
+ * Returns the groups that a name selects. If the name has partitions, an ordinary group of the same name is included
+ * only if it is in use (`isInUse`).
+ */
 export async function selectGroups(
   command: Command,
   { name, count, mayBeDeleted = false }: Choice,
@@ -111,8 +116,9 @@ export async function partitionsOf(command: Command, choice: Choice): Promise<re
 }
 
 /**
- * Whether a group has keys, or a backup of any write. That it exists shows nothing: `default` always exists, and a
- * mistaken read creates any other group. A group whose keys were all deleted is still in use if it has backups.
+ * Whether a group has keys, or a backup that contains a write. A group can exist without being in use: `default` always
+ * exists, and a read with a wrong name creates any other group. A group whose keys were all deleted is still in use if
+ * it has backups.
  */
 export async function isInUse({ connection }: Context): Promise<boolean> {
   try {

@@ -25,8 +25,8 @@ interface RecoverFlags extends GroupFlags {
 
 const nothingToRecover = "a majority responds, so there is nothing to recover";
 /**
- * How many statuses in a row must lack a majority before a group counts as lost. In a degraded region about every
- * second call for a status fails or is late, so a single status often misses a voter that works.
+ * A group counts as lost if this many status calls in a row show no majority. In a degraded region about half of the
+ * calls for a status fail or are late, so a single status often misses a voter that works.
  */
 const maxLooks = 8;
 /**
@@ -73,7 +73,10 @@ export function addRecoverCommand(program: Command): void {
     });
 }
 
-/** The members that respond, the longest log first. Null if they include a majority of the voters. */
+/**
+ * Returns the ids of the members that respond, sorted by the length of their logs, longest first. Returns null if the
+ * group needs no recovery, because a majority of its voters responds and it is not stalled.
+ */
 export function survivorsOf(
   state: Pick<GroupState, "nodes"> & Partial<Pick<GroupState, "joint" | "leader">>,
 ): string[] | null {
@@ -90,7 +93,10 @@ export function survivorsOf(
   return alive.toSorted((one, other) => (other.log?.last_index ?? 0) - (one.log?.last_index ?? 0)).map(({ id }) => id);
 }
 
-/** Returns the first status that shows a majority, or else the last one. */
+/**
+ * Reads the group's status up to `maxLooks` times. Returns the first status that shows a majority, or else the last
+ * status.
+ */
 async function lookForMajority({ connection }: Context): Promise<GroupState> {
   for (let looks = 1; ; looks += 1) {
     const state = await connection.administer((admin) => admin.status());

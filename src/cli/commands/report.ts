@@ -43,7 +43,10 @@ export function addReportCommand(program: Command): void {
     });
 }
 
-/** The message of an error can contain the server's address. So it goes to `warnings`, and the report gets only the code. */
+/**
+ * Fetches the parts of the report. If a call fails, the report gets the error's code and `warnings` gets its message,
+ * because a message can contain the server's address.
+ */
 async function collect(connection: Connection, warnings: string[]): Promise<Record<string, unknown>> {
   // Servers before 0.5.0 do not list classes.
   const listing = connection.administer((admin) => admin.listClasses()).catch(() => undefined);

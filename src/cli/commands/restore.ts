@@ -49,11 +49,16 @@ import { partitionNames } from "./partitions.ts";
 const inputWaitMs = 1000;
 
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
+/**
+ * The warning after `--all-groups` has restored backups that another deployment wrote, as in a move between
+ * deployments. The old deployment may have accepted writes after its last backup.
+ */
 const moveHint =
   "Writes of the other deployment after these revisions are missing. If it still runs, close it, run `raftctl backup --all-groups --json` there, and restore again if a written_revision is higher.";
 /**
- * The warning for a file that goes into another group with `--prefix`. Such a restore does not raise the target's
- * revision above that of the source, so fencing tokens can fall.
+ * The warning for restoring a file with `--prefix` into a group other than its source. Such a restore does not raise
+ * the target's revision above the source's. New fencing tokens can then be lower than tokens that the source has
+ * issued.
  */
 const unraisedHint =
   "With --prefix, the target of a file keeps its own revisions, so fencing tokens, ETags and watch ids of the source are not valid there. A restore from the bucket keeps them safe.";

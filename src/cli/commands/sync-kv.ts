@@ -79,7 +79,7 @@ async function syncKv(context: Context, namespace: string, flags: SyncFlags): Pr
   });
 }
 
-/** The variables are those of Wrangler. */
+/** Creates the client of Cloudflare's API for a namespace. It reads the same environment variables as Wrangler. */
 function apiOf(namespace: string, flags: SyncFlags, warn: Warn): CloudflareApi {
   const variable = (name: string): string => process.env[`CLOUDFLARE_${name}`]?.trim() ?? "";
   const [account, token] = [flags.account ?? variable("ACCOUNT_ID"), variable("API_TOKEN")];

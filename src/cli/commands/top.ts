@@ -6,7 +6,10 @@ import { type Context, contextOf, parseInterval, untilInterrupted } from "../con
 import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
 import { showLive } from "../terminal/live.ts";
 
-/** The samples of a scrape, by node and metric. Samples that differ in other labels are added. */
+/**
+ * The values of one reading of the metrics, by node and metric name. Samples that differ only in labels other than
+ * `node` and `role` are summed.
+ */
 type Scrape = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
 interface Reading {

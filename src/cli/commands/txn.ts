@@ -72,7 +72,10 @@ async function runJson(
   return result.succeeded;
 }
 
-/** False for invalid JSON, which the server refuses with its position. */
+/**
+ * Whether a transaction in JSON can delete all keys. Returns false for invalid JSON, so that the server refuses it and
+ * reports the position of the error.
+ */
 function deletesAllKeys(body: string): boolean {
   try {
     return hasDeletionOfAll(JSON.parse(body) as JsonTxn);
@@ -82,8 +85,8 @@ function deletesAllKeys(body: string): boolean {
 }
 
 /**
- * The parts of a transaction's JSON that can delete. The API accepts several names for each branch, so any field can be
- * one.
+ * The parts of a transaction's JSON that can delete keys. The API accepts several names for each branch of a
+ * transaction, so every field is treated as a possible branch.
  */
 type JsonTxn = Readonly<Record<string, readonly { readonly txn?: JsonTxn; readonly delete?: JsonSpan }[] | null>>;
 

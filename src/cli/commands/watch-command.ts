@@ -45,8 +45,9 @@ function isProgram(name: string): boolean {
 }
 
 /**
- * Throws if the command fails. The variables have etcdctl's quotes, which ported scripts remove. If the system refuses the value
- * as too large for the environment, the command gets it in a file.
+ * Runs the command for one change, and throws if it fails. The environment variables describe the change. The type, key
+ * and value are in quotes as with etcdctl, because scripts written for etcdctl remove those quotes. If the value is too
+ * large for the environment, the command gets it in a file.
  */
 export async function runFor(
   { type, entry }: Change,
@@ -86,7 +87,10 @@ export async function runFor(
   }
 }
 
-/** The value may be a secret, and only its owner can open a folder from `mkdtemp`. */
+/**
+ * Calls `use` with the path of a temporary file that contains the value. The value may be a secret, so the file is in a
+ * folder from `mkdtemp`, which only its owner can open.
+ */
 async function withFile(value: Uint8Array, use: (path: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "raftctl-"));
   try {

@@ -48,7 +48,8 @@ export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candi
 }
 
 /**
- * Puts the keys that the lock calls will find, and returns the names of their queues. One revision creates both keys, so
+ * Puts the candidate's key into both queues, where etcd's `lock` or `campaign` call then finds it, and returns the
+ * names of the queues. If only etcd's queue can be used, it returns that name alone. One revision creates both keys, so
  * all waiters have the same order in both queues. That prevents deadlocks, and keeps the fencing tokens increasing.
  */
 async function enterBoth(store: Store, candidacy: Candidacy): Promise<string[]> {

@@ -55,7 +55,10 @@ const firstPageEntries = 100;
 const maxPageEntries = 10_000;
 /** The target size of a page, estimated from the previous page. */
 const pageBytes = 4 << 20;
-/** A watch of past changes ends after this long without a message, because etcd does not mark the last one. */
+/**
+ * A watch of past changes ends after this long without a message, because etcd does not signal that it has sent the
+ * last past change.
+ */
 const silenceMs = 1000;
 
 interface WatchResponse {

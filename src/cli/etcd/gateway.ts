@@ -19,7 +19,7 @@ export interface EtcdServer {
   /** A user and a password, separated by a colon. */
   readonly user?: string | undefined;
   readonly token?: string | undefined;
-  /** A group of durable-raft, each of which serves the API of etcd. */
+  /** The group to call, if the server is durable-raft. Each of its groups serves etcd's API. */
   readonly group?: string | undefined;
 }
 
@@ -67,7 +67,10 @@ export class EtcdGateway {
     return this.decode(path, text, writes) as Response;
   }
 
-  /** The response to a call that waits for others; undefined if `signal` aborts first. */
+  /**
+   * Makes a call that can wait for other clients, such as acquiring a lock. Returns undefined if `signal` aborts before
+   * the response.
+   */
   async wait<Response>(path: string, body: Json, signal: AbortSignal): Promise<Response | undefined> {
     try {
       const response = await this.send(path, body, signal, true);
@@ -109,8 +112,9 @@ export class EtcdGateway {
   }
 
   /**
-   * Parses a response, and throws unless it comes from etcd, because a proxy can also respond with status 200. Each
-   * response of etcd has a `header`, which in a stream is inside `result`. Only that of a leadership transfer has none.
+   * Parses a response. Throws unless it comes from etcd, because a proxy can also respond with status 200. etcd's
+   * responses are recognized by their field `header`, which in a stream is inside `result`. The response to a
+   * leadership transfer is the exception: it has no header.
    */
   private decode(path: string, text: string, writes: boolean): unknown {
     const json = parse(text) as (Json & Refusal) | null | undefined;

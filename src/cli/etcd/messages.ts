@@ -53,6 +53,7 @@ interface OperationResponse {
   readonly response_delete_range?: { readonly deleted?: string; readonly prev_kvs?: readonly KeyValue[] };
 }
 
+/** etcd reads a zero byte as the start or the end of all keys, depending on which bound of a range it is. */
 const everything = Uint8Array.of(0);
 
 export function bytesOf(given: Bytes): Uint8Array {

@@ -17,7 +17,7 @@ import { type FileChoices, type FileRecord, wrongFile } from "./record.ts";
 
 interface Value {
   readonly line: number;
-  /** The JSON of a scalar, a list, or a mapping. */
+  /** The JSON text of a scalar, the items of a list, or the members of a mapping. */
   readonly content: string | Value[] | Map<string, Value>;
   /** The spelling of a boolean in YAML. */
   readonly word?: string;

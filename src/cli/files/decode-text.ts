@@ -22,7 +22,10 @@ const legacyEncodings = [
 ];
 const sampleBytes = 1 << 16;
 const strict = { fatal: true, ignoreBOM: false };
-/** The characters of the bytes 0x80 to 0x9F. Five bytes have none. */
+/**
+ * The characters that Windows-1252 assigns to the bytes 0x80 to 0x9F. Five of those bytes are unassigned, and remain
+ * control characters.
+ */
 const windows1252 = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008DŽ\u008F\u0090‘’“”•–—˜™š›œ\u009DžŸ";
 
 const sheet = { kind: "a spreadsheet or an archive", hint: "Save the sheet as CSV, and import that." };
@@ -74,7 +77,7 @@ function decodeStrictly(bytes: Uint8Array, encoding: string): string {
   const decoder = new TextDecoder(encoding, strict);
   const text = decoder.decode(bytes);
   if (decoder.encoding !== "windows-1252") return text;
-  // Node 20 and 22 read it as Latin-1, so that € becomes a control character.
+  // Node 20 and 22 decode Windows-1252 as Latin-1, so that € becomes a control character.
   return text.replaceAll(/[\u0080-\u009F]/g, (character) => windows1252.charAt(character.charCodeAt(0) - 0x80));
 }
 
@@ -82,7 +85,10 @@ function startsWith(bytes: Uint8Array, mark: readonly number[]): boolean {
   return mark.every((byte, position) => bytes[position] === byte);
 }
 
-/** In UTF-16 without a mark, every other byte of Latin text is zero. No other encoding of text has zeros. */
+/**
+ * Detects UTF-16 that has no byte order mark, and returns its encoding. In UTF-16 every other byte of Latin text is
+ * zero, while text in other encodings has no zero bytes.
+ */
 function utf16Of(bytes: Uint8Array): string | undefined {
   const sample = bytes.subarray(0, sampleBytes);
   const zeros = [0, 0];
@@ -92,7 +98,10 @@ function utf16Of(bytes: Uint8Array): string | undefined {
   return even > sample.length / 8 && odd < even / 8 ? "utf-16be" : undefined;
 }
 
-/** The same bytes are different letters in each legacy encoding, so the user has to choose. */
+/**
+ * Returns the question that asks the user for the encoding of a file that is not UTF-8. The encoding can't be detected,
+ * because the same bytes are different letters in each legacy encoding.
+ */
 function questionOf(bytes: Uint8Array): OpenQuestion {
   const lenient = new TextDecoder().decode(bytes);
   const at = lenient.indexOf("\uFFFD");

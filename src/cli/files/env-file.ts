@@ -5,9 +5,10 @@ import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./re
 
 const blank = /(?:[^\S\n]*(?:#[^\n]*)?\n)*/y;
 /**
- * Matches `NAME=value`. The value is either in quotes, which can span lines, or ends with its line. After a value such
- * as `"C:\dir\"`, whose last quote looks escaped, the first quote of a later `"#fff"` must not count as its end with a
- * comment behind it.
+ * Matches `NAME=value`. The value is either in quotes, which can span lines, or ends with its line.
+ *
+ * The lookahead is for a value such as `"C:\dir\"`, whose closing quote looks escaped. If a later line had `"#fff"`,
+ * its opening quote would be read as the end of the first value, and `#fff"` as a comment.
  */
 const assignment =
   /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|"[^"\n]*"|'[^']*'|`[^`]*`)(?!#[^\n]*["'`](?!\S))[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
@@ -41,8 +42,9 @@ function countLines(text: string): number {
 }
 
 /**
- * In double quotes, dotenv for Node.js expands only line ends. Readers in Python, PHP and Go also expand `\t`, `\\` and
- * `\"`. The author of a Windows path means none of them.
+ * Removes the quotes of a value, and asks the user if its backslashes are ambiguous. In double quotes, dotenv for
+ * Node.js expands only `\n` and `\r`. Parsers in Python, PHP and Go also expand `\t`, `\\` and `\"`. In a Windows path,
+ * no backslash is meant as an escape.
  */
 function unquote(quoted: string, line: number, { escapes }: FileChoices): string {
   const keep = quoted.slice(1, -1);
@@ -66,7 +68,10 @@ function unquote(quoted: string, line: number, { escapes }: FileChoices): string
   );
 }
 
-/** Docker keeps the text after a `#`, and dotenv treats it as a comment. */
+/**
+ * Returns an unquoted value. If it contains `#`, the user has to choose: Docker keeps the text after a `#`, and dotenv
+ * treats it as a comment.
+ */
 function plainValue(text: string, line: number, { comments }: FileChoices): string {
   const value = text.trim();
   if (/^(["'`]).*\1/.test(value)) throw wrongFile(line, "There is text after the quoted value.");

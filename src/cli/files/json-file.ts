@@ -104,9 +104,10 @@ export function readEntries(entries: readonly JsonPart[], choices: FileChoices):
 }
 
 /**
- * Handles an object that may be a dump or a single entry instead of one key for each member. It throws `doubt`, unless
- * the user has named the format. Scripts use `--format json` to get one key for each member, so they must not fail. But
- * any JSON on standard input needs that flag too, so the flag does not prove that intent, and a warning is printed.
+ * Handles an object whose members may not be meant as keys, because it looks like a dump or like a single entry. If the
+ * user has not named the format, this throws `doubt`. Otherwise it only warns, because scripts use `--format json` to
+ * get one key for each member, and must not fail. The warning is still needed: JSON on standard input always requires
+ * that flag, so the flag does not prove what the user means.
  */
 function refuseOrWarn(doubt: CliError, choices: FileChoices): void {
   if (choices.isFormatNamed !== true) throw doubt;

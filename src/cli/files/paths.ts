@@ -41,9 +41,9 @@ export function statOf(path: string): fs.Stats | undefined {
 }
 
 /**
- * Writes the chunks to a path. A file keeps its earlier content until all of them are there.
+ * Writes the chunks to a path. An existing file keeps its content until all chunks have arrived.
  *
- * @param mode of a new file, less the umask
+ * @param mode the permissions of a new file, before the umask is applied
  */
 export async function writePath(path: string, chunks: Chunks, mode = 0o666): Promise<void> {
   try {
@@ -62,7 +62,7 @@ const maxEmptyBytes = 4096;
 /**
  * Whether a write to the path would replace a file that may have keys.
  *
- * @param isEmpty whether the content of a short file has no keys. It may throw for one of another kind
+ * @param isEmpty whether the content of a short file has no keys. If it throws, the file is assumed to have keys
  */
 export function mayHaveKeys(path: string, isEmpty: (content: Buffer) => boolean): boolean {
   const file = isStandard(path, "output") ? undefined : statOf(path);
@@ -75,8 +75,8 @@ export function mayHaveKeys(path: string, isEmpty: (content: Buffer) => boolean)
 }
 
 /**
- * Copies a file to an unused name that ends in `.bak`, and returns that path. Only its owner can read the copy. If the file's
- * folder does not take it, the copy goes to the temporary folder.
+ * Copies a file to an unused name that ends in `.bak`, and returns that path. Only its owner can read the copy. If the
+ * copy can't be written in the file's folder, it goes to a temporary folder.
  */
 export async function keepCopy(path: string): Promise<string> {
   const copyTo = async (stem: string): Promise<string> => {
@@ -117,7 +117,10 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
   });
 }
 
-/** Synchronous, so that no signal handler can end the process while the file has neither its old content nor the new one. */
+/**
+ * Copies the draft over the target in place. It is synchronous, so that no signal handler can end the process while the
+ * target is partly overwritten.
+ */
 function overwrite(target: string, draft: string): void {
   const [from, to] = [fs.openSync(draft, "r"), fs.openSync(target, fs.constants.O_WRONLY)];
   try {

@@ -7,7 +7,10 @@ export interface FileRecord {
   readonly value: Uint8Array;
   readonly contentType?: string;
   readonly metadata?: unknown;
-  /** How long the key lives. 0 if its lifetime has ended. Null if it has a lease whose end the file does not have. */
+  /**
+   * The remaining TTL of the key, or 0 if it has expired. Null if the key has a lease but the file does not say when it
+   * ends.
+   */
   readonly ttlMs?: number | null;
   /** The first line of the record, counted from 1. */
   readonly line: number;
@@ -15,7 +18,7 @@ export interface FileRecord {
   readonly document?: number;
 }
 
-/** The fields and columns of an export that name the encoding of another one. */
+/** The fields or columns in which an export names the encoding of its key and of its value. */
 export const encodingNames = { key: "key_encoding", value: "encoding" } as const;
 
 /** Decisions that the user can make by flags. */
@@ -24,7 +27,10 @@ export interface FileChoices {
   readonly isFormatNamed?: boolean;
   /** Receives warnings about content that is suspicious but unambiguous. */
   readonly warn?: (message: string) => void;
-  /** Names or, without a header, numbers of columns. */
+  /**
+   * `key` and `value` select the columns or fields that have the keys and the values. Each is a name, or a column's
+   * number if the table has no header.
+   */
   readonly key?: string | undefined;
   readonly value?: string | undefined;
   readonly rows?: boolean | undefined;

@@ -108,7 +108,10 @@ function refuseCut(last: Row | undefined, { names }: Columns): void {
   throw wrongFile(last.line, "The export seems to be cut off: its last row has no line end.", hint);
 }
 
-/** Whether a row repeats the header and is to be skipped. Files that were joined have the header of each. */
+/**
+ * Whether a row repeats the header and is to be skipped. A file that was concatenated from several tables contains the
+ * header of each table.
+ */
 function isSkippedHeader({ cells, line }: Row, { names }: Columns, { repeatedHeader }: FileChoices): boolean {
   const isSame = (name: string, position: number): boolean =>
     (cells[position] ?? "").trim().toLowerCase() === name.toLowerCase();

@@ -10,7 +10,7 @@ const prefaceBytes = 24;
 const frameHeadBytes = 9;
 const headersFrame = 1;
 const [paddedFlag, priorityFlag] = [0x08, 0x20];
-/** In the static table of HPACK (RFC 7541). */
+/** The index of `:authority` in the static table of HPACK, the header compression of HTTP/2 (RFC 7541). */
 const authorityIndex = 1;
 /** Node ends the connection at a longer frame, so such a frame is passed on unread. */
 const maxFrameBytes = 16_384;
@@ -30,14 +30,14 @@ const charactersByBits = new Map([
   [13, "\0$@[]~"],
 ]);
 
-/** Takes the bytes that a client sends on one connection. */
+/** Filters the bytes that a client sends on one connection. */
 export class AuthorityFilter {
   /** The beginning of a frame whose head, or whose headers, are incomplete. */
   private buffered: Buffer = Buffer.alloc(0);
   /** How many of the next bytes pass unread. */
   private passing = prefaceBytes;
 
-  /** Returns the bytes for the server. */
+  /** Takes the next bytes from the client, and returns the bytes that can be passed on to the server. */
   take(chunk: Buffer): Buffer {
     let rest = this.buffered.length === 0 ? chunk : Buffer.concat([this.buffered, chunk]);
     const parts: Buffer[] = [];
@@ -80,7 +80,10 @@ interface Literal {
   readonly text: string;
 }
 
-/** Undefined if the frame refers to an earlier value, or is malformed, which the server reports. */
+/**
+ * Finds the value of `:authority` in a frame of headers. Returns undefined if the frame only refers to a value that was
+ * sent earlier. It also returns undefined for a malformed frame, which the server then reports.
+ */
 function findAuthority(frame: Buffer): Literal | undefined {
   const flags = frame.readUInt8(4);
   let at = frameHeadBytes + (flags & paddedFlag ? 1 : 0) + (flags & priorityFlag ? 5 : 0);

@@ -30,7 +30,7 @@ export interface UpstreamOptions {
   /** Sent with each request, such as a service token of Cloudflare Access. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly tls?: SecureContextOptions | undefined;
-  /** Called with the cause of a failure for which clients get only one of etcd's texts. */
+  /** Receives the actual cause of a failure when the client gets only one of etcd's standard error messages. */
   readonly onProblem?: ((message: string) => void) | undefined;
 }
 
@@ -43,7 +43,10 @@ const handshakeTimeoutMs = 15_000;
 /** A message may have any size, and a socket that the store has closed ends at once. */
 const socketOptions = { perMessageDeflate: false, maxPayload: 0, closeTimeout: 0 };
 
-/** Uses `node:http`, because `fetch` gives up a lock after five minutes and cannot tell whether a request was sent. */
+/**
+ * Uses `node:http` instead of `fetch`, which stops waiting for a lock after five minutes, and does not report whether a
+ * failed request was sent.
+ */
 export class HttpUpstream implements Upstream {
   private readonly options: UpstreamOptions;
   private readonly base: string;

@@ -25,7 +25,7 @@ export interface MonitorTiming {
 /** The store itself gives up after 10 seconds. */
 const probeTimeoutMs = 15_000;
 
-/** Sends no probe while no call asks, so that an idle group stays quiescent. */
+/** Probes only when a call needs the result, so that the probes do not keep an idle group awake. */
 export class LeaderMonitor {
   private readonly upstream: Upstream;
   private readonly timing: MonitorTiming;
@@ -53,7 +53,7 @@ export class LeaderMonitor {
     if (!(await this.hasLeader(caller))) throw noLeader();
   }
 
-  /** Yields the present state and each change of it. Throws when the call ends. */
+  /** Yields whether the group has a leader, at once and then after each change. Throws when the call ends. */
   async *changes(caller: Caller): AsyncGenerator<boolean, never> {
     let known: boolean | undefined;
     for (;;) {

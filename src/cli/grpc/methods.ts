@@ -4,7 +4,10 @@ import * as messages from "../../etcd/messages.ts";
 import { type AnyMessageType, enumeration, message } from "../../etcd/schema.ts";
 
 export interface GrpcMethod {
-  /** `unary`, `waiting` and `healthCheck` have one response. The others are streams, each with its own rules. */
+  /**
+   * `unary`, `waiting` and `healthCheck` have one response. A `waiting` call, Lock or Campaign, can wait for other
+   * clients before it gets that response. The other kinds are streams, each with its own rules.
+   */
   readonly kind: "unary" | "waiting" | "healthCheck" | "watch" | "keepAlive" | "observe" | "snapshot" | "healthWatch";
   /** The part of the gateway's path after `/v3/`. Empty if the proxy serves the method itself. */
   readonly path: string;

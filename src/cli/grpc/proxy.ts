@@ -34,9 +34,15 @@ import { Waiters } from "./waiters.ts";
 export interface GrpcProxyOptions extends UpstreamOptions {
   /** An IP address and a port, such as `127.0.0.1:2379`. Port 0 selects a free one. */
   readonly listen: string;
-  /** Needed, with a trusted authority, for any address but loopback. */
+  /**
+   * The files for TLS. Any address other than loopback requires them, including a trusted authority for the
+   * certificates of clients.
+   */
   readonly certificates?: Certificates | undefined;
-  /** The `clientURLs` of all members. By default the address that the client has called. */
+  /**
+   * The addresses that a list of members reports as the `clientURLs` of every member. The default is the address that
+   * the client has called.
+   */
   readonly clientUrls?: readonly string[] | undefined;
   readonly leaderTiming?: MonitorTiming;
 }
@@ -82,7 +88,7 @@ class ProxyServer implements GrpcProxy {
 
   constructor(options: GrpcProxyOptions) {
     const { signal } = this.stopping;
-    // Each stream listens to it.
+    // Each stream listens to this signal, so turn off Node's warning about too many listeners.
     setMaxListeners(0, signal);
     this.options = options;
     this.upstream = new HttpUpstream(options);
@@ -114,8 +120,8 @@ class ProxyServer implements GrpcProxy {
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, drainMs);
       this.acceptor?.close(() => resolve(clearTimeout(timer)));
-      // `tryShutdown` tells the clients to leave, but does not wait for injected connections. The acceptor's callback
-      // does.
+      // `tryShutdown` asks the clients to disconnect. It does not wait for their connections, because the acceptor has
+      // accepted them and only injected them into the gRPC servers. So the wait is for the acceptor's callback.
       for (const server of this.servers) server.tryShutdown(() => {});
       this.stopping.abort();
     });

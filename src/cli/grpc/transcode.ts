@@ -73,7 +73,10 @@ function decodeValue(reader: WireReader, wire: number, type: ElementType, earlie
   return decodeInto((earlier ?? {}) as JsonMessage, message, reader.delimited(), depth + 1);
 }
 
-/** Replacement characters would make different passwords equal. */
+/**
+ * Decodes UTF-8, and refuses invalid bytes. Decoding them as replacement characters would make different passwords
+ * equal.
+ */
 function textOf(bytes: Buffer): string {
   if (!isUtf8(bytes)) throw malformedRequest("a string is not valid UTF-8");
   return bytes.toString("utf8");

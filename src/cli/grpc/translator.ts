@@ -29,7 +29,10 @@ import { type StreamStarts, WatchStarts } from "./watch-starts.ts";
 
 export interface GrpcCall extends Caller {
   readonly method: GrpcMethod;
-  /** The metadata `hasleader`: the client prefers an error to a server that is cut off from the leader. */
+  /**
+   * Whether the call has the metadata `hasleader`, with which the client asks for an error if the server is cut off
+   * from the leader.
+   */
   readonly requiresLeader: boolean;
   /** The addresses at which the client reaches proxies. */
   readonly clientUrls: readonly string[];
@@ -112,9 +115,9 @@ export class Translator {
   }
 
   /**
-   * Serves the call Status. etcd 3.5 serves it without credentials, and eetcd, a client for Erlang, authenticates only
-   * if the response names a leader. The store refuses such a caller. So it gets the public version and a placeholder
-   * for the leader, which are the same for each group in each state.
+   * Serves the call Status. etcd 3.5 serves it without credentials, but the store does not. eetcd, a client for Erlang,
+   * calls it first, and authenticates only if the response names a leader. So a caller without credentials gets the
+   * public version number and a placeholder for the leader. Neither reveals anything about the group or its state.
    */
   private async status(call: GrpcCall): Promise<JsonMessage> {
     try {

@@ -36,7 +36,10 @@ type Send = (signal: AbortSignal) => Promise<JsonMessage>;
 /** The pause before each check whether the store has added a waiter. Most calls for a free lock end sooner. */
 export const entryCheckMs = 1000;
 const withdrawalMs = 30_000;
-/** Each further pause is twice as long, because the reads of a withdrawal compete with the request that it waits for. */
+/**
+ * The first pause of a withdrawal that waits for the store to add the waiter of a canceled call. Each further pause is
+ * twice as long, because the withdrawal's reads compete with that call.
+ */
 const firstPauseMs = 100;
 const maxPauseMs = 3200;
 

@@ -18,7 +18,10 @@ const patienceMs = 2000;
 export class WatchStarts {
   private readonly starting = new Set<StreamStarts>();
 
-  /** Never rejects. It waits for one stream at a time, so that a call has at most one timer. */
+  /**
+   * Delays a unary call until the watches that were requested before it have started. It never rejects. It waits for
+   * one stream at a time, so that a call has at most one timer.
+   */
   async untilStarted(): Promise<void> {
     const untilMs = performance.now() + 2 * patienceMs;
     for (const stream of Array.from(this.starting)) await stream.untilStarted(untilMs);
@@ -37,7 +40,7 @@ export class StreamStarts {
   private readonly starting: Set<StreamStarts>;
   private begun = 1;
   private finished = 0;
-  /** The last step that calls must not overtake. */
+  /** The latest step that must finish before unary calls continue, and the time at which they stop waiting for it. */
   private barrier = { step: 1, untilMs: performance.now() + patienceMs };
   /** The step that each delayed call waits for, in ascending order. */
   private readonly calls = new Map<() => void, number>();

@@ -16,7 +16,10 @@ const normalClosure = 1000;
  * between two pings, the connection counts as lost.
  */
 const pingMs = 20_000;
-/** The store limits the number of frames that wait, so texts that are ready together share a frame up to this size. */
+/**
+ * The store limits how many frames may wait to be processed. So requests that are ready together share a frame, which
+ * is sent when it reaches this length.
+ */
 const batchLength = 16 * 1024;
 /**
  * The most bytes that are buffered for a slow gRPC client. The store can't tell how much of a WebSocket was read, so if
@@ -37,7 +40,10 @@ export class StoreSocket implements UpstreamSocket {
   private bytesAtPing = -1;
   private wake = (): void => {};
 
-  /** @param connection carries the socket, and shows the progress of a long message */
+  /**
+   * @param connection the TCP connection below the WebSocket. Its count of bytes shows that a long message is still
+   * arriving
+   */
   constructor(socket: WebSocket, connection: Socket, signal: AbortSignal) {
     this.socket = socket;
     this.connection = connection;
@@ -77,7 +83,8 @@ export class StoreSocket implements UpstreamSocket {
 
   private receive(message: Buffer): void {
     if (this.isClosed) return;
-    // One message of any size fits, so that a client that resumes always advances.
+    // The limit is checked before the message is added, so a message of any size is accepted. A client that resumes its
+    // stream therefore always makes progress.
     if (this.unreadBytes > maxUnreadBytes) return this.close();
     this.unread.push(message);
     this.unreadBytes += message.length;

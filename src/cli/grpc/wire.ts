@@ -79,7 +79,10 @@ export class WireWriter {
     });
   }
 
-  /** The length precedes the content, but is known only after it. So content of more than 127 bytes is moved. */
+  /**
+   * Writes a field whose length precedes its content. The length is known only after the content is written, so one
+   * byte is reserved for it. Content of more than 127 bytes needs a longer length, and is then moved.
+   */
   delimited(number: number, writeContent: () => void): void {
     this.reserve(2 * maxVarintBytes);
     this.small(number * 8 + wireType.delimited);

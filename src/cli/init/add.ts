@@ -60,7 +60,10 @@ async function planStore(folder: string, flags: AddFlags, output: Output): Promi
   return await planForWrangler(config, flags, output);
 }
 
-/** Keeps a dependency that other machines can install. Returns the new source, if there is one. */
+/**
+ * Adds durable-raft to the project's dependencies, and returns the source from which it will be installed. Without
+ * `--from`, an existing dependency that other machines can install is kept, and this returns undefined.
+ */
 function addDependency(manifest: Document<Manifest>, from: string | undefined): Source | undefined {
   const table = manifest.original.devDependencies?.["durable-raft"] === undefined ? "dependencies" : "devDependencies";
   const present = manifest.original[table]?.["durable-raft"];

@@ -33,7 +33,7 @@ export interface Choices {
   readonly isFree?: boolean;
 }
 
-/** @param only the template, if the user has no choice of it */
+/** @param only the template to use without asking the user */
 export async function choose(flags: InitFlags, output: Output, only?: Template): Promise<Choices> {
   const { replicated = false, regions, jurisdiction, yes = false, free: isFree = false } = flags;
   if (jurisdiction !== undefined) return { template: "store", layout: jurisdictions[jurisdiction], isFree };

@@ -10,7 +10,10 @@ import { chooseSource, findPackage, foldersAround, packageManagerOf, readManifes
 import { writeAll } from "./plan.ts";
 import { wranglerToml } from "./wrangler-toml.ts";
 
-/** R2 allows 63 characters, and the name of the longest bucket adds `-staging-backups`. */
+/**
+ * The longest name of a Worker. R2 allows 63 characters in a bucket's name, and the longest such name is the Worker's
+ * name plus `-staging-backups`.
+ */
 const maxNameLength = 47;
 
 const pnpmSettings = `# The install scripts that pnpm may run. For npm, package.json has "allowScripts".
@@ -36,7 +39,7 @@ export async function createProject(folder: string, flags: InitFlags, output: Ou
     ...(!isInWorkspace && { "pnpm-workspace.yaml": pnpmSettings }),
     "package.json": packageJson(name, source.specifier, packagePath),
     "wrangler.toml": wranglerToml(name, choices),
-    // npm leaves a file of this name out of a package.
+    // This file can't be part of the template, because npm leaves `.gitignore` out of a package.
     ".gitignore": "node_modules\n.wrangler\n.dev.vars*\n.env*\n",
   };
   for (const [path, text] of Object.entries(files)) writeFileSync(join(folder, path), text);
@@ -54,7 +57,7 @@ function fitFreePlan(folder: string): void {
   );
 }
 
-/** A new repository counts as empty. */
+/** Throws unless the folder is missing or empty. A folder that contains only `.git` counts as empty. */
 function requireEmpty(folder: string): void {
   if (!existsSync(folder)) return;
   if (statSync(folder).isDirectory() && readdirSync(folder).every((entry) => entry === ".git")) return;

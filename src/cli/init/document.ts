@@ -10,7 +10,7 @@ import { toml } from "./toml.ts";
 export interface FileChange {
   readonly file: string;
   readonly text: string;
-  /** What the user sees before it is written. Empty if nothing changes. */
+  /** One line for each edit, which the user sees before the file is written. Empty if nothing changes. */
   readonly changes: readonly string[];
 }
 
@@ -42,7 +42,10 @@ export class Document<Content> implements FileChange {
     return this.byteOrderMark + this.body.replaceAll("\n", this.lineEnd);
   }
 
-  /** Creates missing tables on the way. In TOML it can replace only a plain value. */
+  /**
+   * Sets the value at `path`, and creates the tables that are missing along that path. In TOML it can replace only a
+   * plain value.
+   */
   set(path: Path, value: unknown): void {
     const before = this.get(path);
     this.body = this.syntax.set(this.body, path, value);

@@ -22,7 +22,9 @@ export interface Entry extends FileChange {
   readonly imports: readonly string[];
   /** The offsets of the expression after `export default`, unless that is a class or a function. */
   readonly defaultRange: readonly [number, number] | undefined;
-  /** The offset after its first imports, or else that of its first statement. */
+  /**
+   * The offset after the imports at the top of the module. If there are none, it is the offset of the first statement.
+   */
   readonly importsEnd: number;
 }
 
@@ -30,7 +32,10 @@ type Statements = ReturnType<typeof parse>["program"]["body"];
 
 const packageName = "durable-raft";
 
-/** Returns undefined unless `main` is a source file. A build would overwrite an edit of its output. */
+/**
+ * Reads the entry module that `main` names. Returns undefined unless it is a source file, because the next build would
+ * overwrite an edit of a generated file.
+ */
 export function readEntry(folder: string, main = ""): Entry | undefined {
   const file = resolve(folder, main);
   if (!/\.m?[jt]sx?$/.test(main) || !existsSync(file) || isGenerated(folder, main)) return undefined;

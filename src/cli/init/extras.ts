@@ -15,7 +15,7 @@ const consolePath = "/store";
 
 export const backupNote = "The next deploy creates the bucket for backups. R2 must be enabled for your account.";
 
-/** @param entries as they were before `addConsole` */
+/** @param entries the Worker's entry modules, before `addConsole` has edited them */
 export function tokenNote(entries: readonly Entry[]): string {
   const location = entries.every(isMounted) ? "stay where your Worker mounts them" : `are at ${consolePath}/`;
   return `The console and the HTTP API ${location}. They need a token: npx wrangler secret put API_TOKEN`;
@@ -25,12 +25,16 @@ function isMounted({ imports }: Entry): boolean {
   return imports.some((name) => ["createApp", "mountStore", "withMount"].includes(name));
 }
 
-/** Gives each environment a bucket, a plan and an hourly trigger. Returns the entries with a handler for that trigger. */
+/**
+ * Gives each environment a bucket, a `RAFT_BACKUP_PLAN` and an hourly cron trigger. Returns the entry modules, each
+ * with a handler for that trigger.
+ */
 export function addBackups(config: Document<WranglerConfig>, entries: readonly Entry[]): Entry[] {
   // Cloudflare runs no cron trigger in a preview.
   const scopes = scopesOf(config.current).filter(({ isPreview }) => !isPreview);
   const isHandled = (entry: Entry): boolean => entry.imports.some((name) => ["scheduled", "withCron"].includes(name));
-  // The store takes a trigger of its own, so that the Worker's handler runs as often as before.
+  // The store gets a cron expression that the Worker does not use yet, so that the Worker's own handler runs as often
+  // as before.
   const taken = new Set(entries.every(isHandled) ? [] : scopes.flatMap(({ all }) => all.triggers?.crons ?? []));
   let minute = 0;
   while (taken.has(`${minute} * * * *`)) minute += 1;
@@ -55,7 +59,10 @@ export function addBackups(config: Document<WranglerConfig>, entries: readonly E
   return entries.map((entry) => (isHandled(entry) ? entry : withDefaultWrapped(entry, "withCron", `"${cron}"`)));
 }
 
-/** A long name keeps its end, because the names of environments differ there. */
+/**
+ * Returns the name of a Worker's bucket. A name that is too long is cut at its start, because the names of environments
+ * differ at the end.
+ */
 function bucketName(workerName: string): string {
   return `${workerName}-backups`.toLowerCase().replaceAll("_", "-").slice(-maxBucketNameLength).replace(/^-+/, "");
 }

@@ -29,7 +29,10 @@ export function describeLatency({ regions: voters }: Layout): string {
   return minMs === maxMs ? `${minMs} ms` : `${minMs} to ${maxMs} ms`;
 }
 
-/** The losses after which a majority is left, and one after which it is not. */
+/**
+ * Describes how many nodes or regions a group can lose and still have a majority, and names one loss that it does not
+ * survive.
+ */
 export function describeTolerance({ regions: voters }: Layout): string {
   const spare = Math.floor((voters.length - 1) / 2);
   if (spare === 0) return "no loss";

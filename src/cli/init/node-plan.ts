@@ -20,7 +20,7 @@ import { addNodes, hasNodes, hasOwnClasses, scopesOf, type WranglerConfig } from
 const sharedVariables = ["RAFT_MEMBERS", "RAFT_JURISDICTION", "RAFT_REPAIR", "RAFT_STORE", "RAFT_FORMAT"];
 const isSharedVariable = (name: string): boolean => sharedVariables.includes(name);
 
-/** Returns the notes for the user. */
+/** Adds the nodes' binding and variables to each environment of `config`, and returns the notes to show to the user. */
 export async function planNodes(config: Document<WranglerConfig>, flags: AddFlags, output: Output): Promise<string[]> {
   const { vars = {}, limits, observability } = config.original;
   const scopes = scopesOf(config.original);
@@ -32,7 +32,8 @@ export async function planNodes(config: Document<WranglerConfig>, flags: AddFlag
     : [];
   const isPlaced =
     hasStore || shared.length > 0 || scopes.some(({ own }) => Object.keys(own.vars ?? {}).some(isSharedVariable));
-  // Without a terminal the changes are still shown, and the confirmation fails.
+  // Without a terminal, take the defaults instead of failing here. The command then still shows its changes, and fails
+  // when it asks for confirmation.
   const choices = await choose({ ...flags, yes: flags.yes === true || isPlaced || !canAsk() }, output, "store");
   const chosen = variablesFor(choices);
   const isFree = flags.free === true;
@@ -46,7 +47,8 @@ export async function planNodes(config: Document<WranglerConfig>, flags: AddFlag
       const hint = `Before the first deploy, you can edit RAFT_MEMBERS.${hasStore ? "" : " With --separate, the store gets its own."}`;
       throw config.error(`the regions are already chosen${reason}`, hint);
     }
-    // Replicated classes read the same variables, so only a new environment gets those of the top level.
+    // An environment that may have replicated classes keeps its shared variables, because those classes read them too.
+    // Other environments get a copy of the top level's shared variables if the project already has a store.
     const own = { RAFT_HISTORY: vars["RAFT_HISTORY"] ?? chosen["RAFT_HISTORY"] };
     const copied = Object.fromEntries(Object.entries(vars).filter(([name]) => hasStore && isSharedVariable(name)));
     for (const scope of scopes) addNodes(config, scope, shared.includes(scope) ? own : { ...copied, ...own }, isFree);
@@ -67,7 +69,7 @@ If it has none, set ${sharedVariables.join(", ")} as needed before you deploy.`,
   ].filter((note) => note !== false);
 }
 
-/** In a workspace, a folder further up may have the dependency. */
+/** Whether the project depends on durable-raft. In a workspace, the dependency may be declared in a parent folder. */
 function usesPackage(project: string): boolean {
   return foldersAround(project).some((folder) => "durable-raft" in dependenciesOf(folder));
 }

@@ -76,7 +76,10 @@ function vendored(name: string, read: (name: string) => Uint8Array): Source {
   };
 }
 
-/** Packs a copy without scripts, because `prepare` would build again, or need the user's approval. */
+/**
+ * Packs this package into a tarball. It packs a copy without the scripts of `package.json`, because `prepare` would
+ * build the package again, or need the user's approval.
+ */
 function pack(packagePath: string, fileName: string): Uint8Array {
   const copy = mkdtempSync(join(tmpdir(), "durable-raft-pack-"));
   try {
@@ -102,7 +105,10 @@ function pack(packagePath: string, fileName: string): Uint8Array {
 
 const lockFiles = { npm: "package-lock.json", pnpm: "pnpm-lock.yaml", yarn: "yarn.lock", bun: "bun.lock" };
 
-/** The one that the nearest lock file or `packageManager` names, or else the one that has started this program. */
+/**
+ * Returns the project's package manager, as the nearest lock file or `packageManager` field names it. Without either,
+ * it returns the package manager that has started this program.
+ */
 export function packageManagerOf(project: string): string {
   for (const folder of foldersAround(project)) {
     for (const [name, file] of Object.entries(lockFiles)) if (existsSync(join(folder, file))) return name;

@@ -107,20 +107,22 @@ function declares(table: unknown, name: string): boolean {
 }
 
 /**
- * Leaves an environment that has nodes as it is, because they may hold data.
+ * Adds the settings of the store's nodes to a scope. A scope that already has nodes is not changed, because they may
+ * hold data.
  *
- * @param variables those of `variablesFor`, as far as they are safe to set
+ * @param variables the variables from `variablesFor` that are safe to set in this scope
  */
 export function addNodes(config: Document<WranglerConfig>, scope: Scope, variables: object, isFree: boolean): void {
   if (hasNodes(scope)) return;
   const { path, own, all } = scope;
   addFlags(config, scope);
-  // This applies to all classes of the Worker.
+  // The update strategy applies to all classes of the Worker, so it is set only if the scope has no `durable_objects`
+  // yet.
   if (own.durable_objects === undefined && !scope.isPreview) {
     config.set([...path, "durable_objects", "code_update_strategy"], { mode: "immediate" });
   }
   config.append([...path, "durable_objects", "bindings"], { name: "RAFT_NODE", class_name: nodeClass });
-  // Wrangler refuses a configuration that declares classes in both ways.
+  // Classes are declared either in `exports` or in `migrations`. Wrangler refuses a configuration that uses both.
   const usesExports = Object.values(all.exports ?? {}).some(({ type }) => type === "durable-object");
   if (usesExports && overrides(scope, "exports")) {
     config.setDefault([...path, "exports", nodeClass], { type: "durable-object", storage: "sqlite" });

@@ -34,8 +34,8 @@ export function requireWrangler(project: string): void {
   const oldestWrangler = readManifest(findPackage()).peerDependencies?.["wrangler"]?.replace(">=", "") ?? "";
   const version = versionBelow(project, "wrangler", oldestWrangler);
   if (version === undefined) return;
-  // These must be upgraded with Wrangler. The Vite plugin has a runtime of its own, and npm refuses a Wrangler whose
-  // peer, the package of types, has another major version.
+  // These packages must be upgraded together with Wrangler. The Vite plugin has its own copy of the runtime. The types
+  // are a peer dependency of Wrangler, and npm refuses to install Wrangler if they have another major version.
   const companions = { "@cloudflare/vite-plugin": "1", "@cloudflare/workers-types": "latest" };
   const present = Object.entries(companions).filter(([name]) => name in dependenciesOf(project));
   const ofTests = poolBelow(project, oldestPool) === undefined ? [] : [poolUpgrade];
@@ -90,7 +90,10 @@ export function hasWrangler(project: string, oldest: string): boolean {
   return versionBelow(project, "wrangler", oldest) === undefined;
 }
 
-/** In a workspace, the pool of another project can be installed further up. */
+/**
+ * Returns the version of the project's pool if it is older than `oldest`. The pool counts only if the project depends
+ * on it, because in a workspace another project may have installed it in a parent folder.
+ */
 function poolBelow(project: string, oldest: string): string | undefined {
   return pool in dependenciesOf(project) ? versionBelow(project, pool, oldest) : undefined;
 }
@@ -101,7 +104,10 @@ function versionBelow(project: string, name: string, oldest: string): string | u
   return (version ?? oldest).localeCompare(oldest, "en", { numeric: true }) < 0 ? version : undefined;
 }
 
-/** Returns the version that the project has after its next installation, or undefined if that is the newest. */
+/**
+ * Returns the version of a package that the project will have after its next installation. Returns undefined if that
+ * installation will fetch the latest release.
+ */
 function versionOf(project: string, name: string): string | undefined {
   const [, operator, lowest = "0"] = /^([~^]?)(\d+(?:\.\d+)*)/.exec(dependenciesOf(project)[name] ?? "") ?? [];
   if (operator === "" && lowest.split(".").length === 3) return lowest;

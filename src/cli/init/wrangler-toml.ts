@@ -12,7 +12,7 @@ const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", 
 interface Scope {
   /** Precedes the name of each table: empty, or such as `env.staging.`. */
   readonly prefix: string;
-  /** A preview has none. */
+  /** The name of the scope's Worker. Missing for the previews. */
   readonly workerName?: string;
 }
 

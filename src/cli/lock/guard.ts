@@ -17,6 +17,9 @@ import { guardVariable, markOf, Work } from "./work.ts";
 
 /** A line on the standard input of the guard. The input ends when raftctl does. */
 export interface Report {
+  /**
+   * The last renewal of the lease and its TTL, from which the guard computes its deadline. It is not a term of Raft.
+   */
   readonly term?: Term;
   /**
    * The process id of the command, once it has started. Null when it has ended, because another process can then get
@@ -82,7 +85,7 @@ function spawnGuard(id: string): GuardProcess {
 }
 
 export async function guardWork(id: string, owner: string): Promise<void> {
-  // A kill of raftctl by its name must not hit the guard.
+  // The guard takes another process name, so that it survives if raftctl is killed by name.
   process.title = "lock-guard";
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => {});
   const work = new Work(id, Number(owner));

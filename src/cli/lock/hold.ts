@@ -26,7 +26,10 @@ export interface Ownership {
   readonly tenure: Tenure;
 }
 
-/** A lease is renewed after a quarter of its TTL. Until a renewal succeeds, another is sent after each eighth. */
+/**
+ * A lease is renewed after a quarter of its TTL. If that renewal has not succeeded yet, it is repeated after each
+ * further eighth of the TTL.
+ */
 const renewalShare = 1 / 4;
 const retryShare = 1 / 8;
 const watchRetryMs = 1000;
@@ -63,13 +66,13 @@ export async function hold(
 /** Renews a lease until it is ended or lost. */
 export class Tenure {
   /**
-   * The last successful renewal with the TTL, which say how long the lease is certain to last. It is not a term of
-   * Raft.
+   * The time of the last successful renewal, and the TTL. Together they give the time until which the lease is certain
+   * to last. It is not a term of Raft.
    */
   term: Term;
   /** Whether the store has ended the ownership, so that another client may already be the holder. */
   isRevoked = false;
-  /** Whether it was lost because no renewal came in time. */
+  /** Whether the ownership was lost because no renewal succeeded in time. */
   isLate = false;
   onRenewal = (): void => {};
   private readonly store: Store;
@@ -90,7 +93,10 @@ export class Tenure {
     return this.loss.signal;
   }
 
-  /** Reads the clock, because no timer fires while a process is stopped or blocked. */
+  /**
+   * Aborts `lost` if the last renewal is too old. It reads the clock, because no timer fires while a process is stopped
+   * or blocked.
+   */
   check(): void {
     if (untilLossMs(this.term) > 0 || this.lost.aborted) return;
     this.isLate = true;
@@ -117,7 +123,10 @@ export class Tenure {
     for (const key of ownership.keys) void this.watch(key);
   }
 
-  /** A renewal notices a loss only after a part of the lifetime, and a watch notices it at once. */
+  /**
+   * Watches the holder's key, to notice its deletion at once. Otherwise a loss would be noticed only at the next
+   * renewal.
+   */
   private async watch(key: string): Promise<void> {
     const { signal } = this.ended;
     while (!this.isOver) {

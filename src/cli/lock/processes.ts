@@ -10,17 +10,20 @@ export interface Process {
   readonly session: number;
   /** Distinguishes the process from a later one with the same id. */
   readonly start: string;
-  /** Reads its variables. Empty where the system does not show them. */
+  /** Reads the process's environment variables. Empty where the system does not show them. */
   readonly environment: () => string;
-  /** Reads what `withMark` has given it. Empty where the system does not show it. */
+  /**
+   * Reads the process's mark, a number that it has inherited through `withMark`. Empty where the system does not show
+   * it.
+   */
   readonly mark: () => string;
 }
 
 /**
  * Returns undefined if the system has no list of processes, as on Windows.
  *
- * @param since the `startOf` a process. Older processes can't have inherited its environment or its mark, so those are
- * not read for them.
+ * @param since the start time of an ancestor, from `startOf`. An older process can't have inherited an environment or a
+ * mark from that ancestor, so neither is read for it.
  */
 export function listProcesses(since: number): Process[] | undefined {
   if (process.platform === "win32") return undefined;
@@ -33,9 +36,10 @@ export function startOf(pid: number): number {
 }
 
 /**
- * Gives a number to the processes that `start` creates, and to all their descendants. The number is the soft limit of file
- * locks, which Linux inherits but does not enforce; see getrlimit(2). It survives a new session, a new parent and a new
- * environment. Without `prlimit` of util-linux, the processes get no mark.
+ * Gives a mark, which is a number, to the processes that `start` creates and to all their descendants. The mark is
+ * stored as the soft limit of file locks, which a child process inherits and Linux does not enforce; see getrlimit(2).
+ * It survives a new session, a new parent and a new environment. Without `prlimit` of util-linux, the processes get no
+ * mark.
  */
 export function withMark<Result>(mark: string, start: () => Result): Result {
   const before = markIn("self");

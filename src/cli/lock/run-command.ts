@@ -32,7 +32,7 @@ const revokedKillGraceMs = 500;
 const pollMs = 100;
 
 export interface RunOptions {
-  /** Processes that the command leaves behind are not part of the work. */
+  /** Whether to release the lock as soon as the command exits, even if processes that it has started still run. */
   readonly leavesBackground: boolean;
   /** Aborts if the user has ended raftctl. */
   readonly interrupted: AbortSignal;

@@ -12,12 +12,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { listProcesses, type Process, startOf } from "./processes.ts";
 
 /**
- * The variable with the ids of all works that a process belongs to. There can be several, because locks can be nested.
+ * The environment variable that lists the id of each `Work` that a process belongs to. There can be several, because
+ * locks can be nested.
  */
 export const workVariable = "RAFT_LOCK_WORK";
 /**
- * The variable of a guard process with the mark of the work that it watches. It must not have that work's id, because
- * the guard would then count as a part of the work.
+ * The environment variable in which a guard process has the mark of the work that it watches. The variable must not
+ * contain that work's id, because the guard would then count as a part of the work.
  */
 export const guardVariable = "RAFT_LOCK_GUARD";
 const pollMs = 25;
@@ -30,17 +31,26 @@ const firstMark = 2 ** 30;
  */
 export class Work {
   readonly mark: string;
-  /** The work's own mark, and those of nested locks, whose commands get their mark in place of this one. */
+  /**
+   * The marks that identify this work's processes: its own mark, and the marks of nested locks. The command of a nested
+   * lock has that lock's mark instead of this work's.
+   */
   private readonly marks: Set<string>;
   private readonly id: string;
   private readonly owner: number;
   private readonly since: number;
-  /** The command, until the first scan. Its process id is free for others when it has ended. */
+  /**
+   * The command's process id, which is trusted only until the first scan. Once the command has ended, another process
+   * can get that id.
+   */
   private first: number | undefined;
   private command: number | undefined;
   private session: number | undefined;
   private hadSession = true;
-  /** The work's processes at the last scan, each with its start time, which tells it from a later one with its id. */
+  /**
+   * The start time of each of the work's processes at the last scan, by process id. The time distinguishes a process
+   * from a later process with the same id.
+   */
   private known = new Map<number, string>();
 
   /**
@@ -83,7 +93,10 @@ export class Work {
     return [...found.keys()];
   }
 
-  /** One scan can miss a process that starts another and ends meanwhile. */
+  /**
+   * Whether all processes have ended. It scans twice, because a scan can find nothing if a process starts a child and
+   * exits during that scan.
+   */
   isOver(): boolean {
     return this.scan().length + this.scan().length === 0;
   }

@@ -33,7 +33,10 @@ export class Attempts {
     this.output = output;
   }
 
-  /** After a request that may have written keys, every failure is reported as partial. A signal ends the request. */
+  /**
+   * Sends a request, and retries it after a transient failure. SIGINT or another terminating signal aborts it. Once any
+   * request may have written keys, every failure is reported as a partial restore.
+   */
   async run<Result>(writes: boolean, request: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
     const { signal } = this;
     for (let attempt = 1; ; attempt += 1) {
@@ -59,7 +62,7 @@ export class Attempts {
 
   private reported(error: unknown): unknown {
     const failure = error instanceof RaftError ? error : undefined;
-    // A dry run writes nothing, wherever its connection breaks.
+    // If no request may have written, as in a dry run, a broken connection is not reported as ambiguous.
     if (!this.mayHaveWritten) {
       return failure?.ambiguous === true ? new RaftError(failure.code, messageOf(failure)) : error;
     }

@@ -9,7 +9,7 @@ const pageHeaderBytes = 16;
 const elementBytes = 16;
 const bucketHeaderBytes = 16;
 const flags = { branch: 1, leaf: 2, meta: 4 } as const;
-/** Marks a value of a leaf that is a bucket. */
+/** Marks an element of a leaf page whose value is a bucket, which is bbolt's name for a table of keys. */
 const bucketFlag = 1;
 const pageSizes = [4096, 8192, 16_384, 32_768, 65_536, 1024, 2048];
 

@@ -21,7 +21,10 @@ import { headOf, isCompressed, plainBytes } from "./file-bytes.ts";
 const hashBytes = 32;
 const hashedChunkBytes = 1024 * 1024;
 
-/** Runs `action` with a temporary export of a snapshot, or with any other file as it is. */
+/**
+ * If the file is a snapshot of etcd, converts it to a temporary export, and calls `action` with that export's path.
+ * Otherwise it calls `action` with the original path.
+ */
 export async function withConverted<Result>(
   path: string,
   output: Context["output"],
@@ -70,7 +73,10 @@ function* exportOfSnapshot(path: string, output: Context["output"]): Generator<U
   }
 }
 
-/** etcdctl appends a digest. A copy of etcd's own database has none. */
+/**
+ * Verifies the SHA-256 digest at the end of a file from `etcdctl snapshot save`. A plain copy of etcd's database has no
+ * digest.
+ */
 function checkHash(file: BboltFile): void {
   const hash = createHash("sha256");
   const end = file.size - hashBytes;
@@ -81,11 +87,15 @@ function checkHash(file: BboltFile): void {
   throw damaged("its checksum does not match");
 }
 
-/** The place of the newest value of each key, by the key's bytes as characters. */
+/**
+ * Finds where the file has the newest value of each key, and the snapshot's revision. `places` is indexed by the key's
+ * bytes, read as Latin-1.
+ */
 function findKeys(file: BboltFile): { readonly places: ReadonlyMap<string, Slice>; readonly revision: number } {
   const places = new Map<string, Slice>();
   let revision = 1;
-  // In the order of the revisions. A mark behind the revision says that the key was deleted.
+  // This bucket has one record for each change, indexed and sorted by revision. A further byte after the 17 bytes of
+  // the revision marks a deletion.
   for (const { key: at, value } of file.bucket("key")) {
     revision = revisionOf(at);
     const isDeletion = at.length > 17;
@@ -93,7 +103,8 @@ function findKeys(file: BboltFile): { readonly places: ReadonlyMap<string, Slice
     if (isDeletion) places.delete(key);
     else places.set(key, value);
   }
-  // If the last revisions were deletions, a compaction leaves no other trace of them.
+  // If the last changes were deletions, a compaction may have removed their records. The revision of that compaction is
+  // then the only evidence of how far the revisions had come.
   for (const { key, value } of file.bucket("meta")) {
     const isCompaction = ["scheduledCompactRev", "finishedCompactRev"].includes(latin1FromBytes(key));
     if (isCompaction) revision = Math.max(revision, revisionOf(file.read(value)));

@@ -26,7 +26,10 @@ import { plainBytes } from "./file-bytes.ts";
  * A longer line is a part by itself. `--continue` relies on the same division as the first attempt.
  */
 export const partBytes = 980_000;
-/** A value of Workers KV has up to 25 MiB, and must be read to name its key. */
+/**
+ * The longest value that the reader accepts. A value of Workers KV can have 25 MiB. That is too large to store, but the
+ * value must be read so that its key can be reported.
+ */
 const maxValueLength = 160 * 1024 * 1024;
 /**
  * Each TTL counts as this many digits in the size of a part. The remaining TTL of a key with an expiry time shrinks
@@ -40,10 +43,13 @@ export interface KeySpan {
 }
 
 interface Part {
-  /** From 0 on. */
+  /** The number of the part, counted from 0. */
   readonly at: number;
   readonly body: Uint8Array;
-  /** Null unless its keys are from an export. Only those are verified. */
+  /**
+   * The first and last key of the part, for comparing the group with the file afterwards. Null unless the keys are from
+   * an export, because other dumps are not compared.
+   */
   readonly span: KeySpan | null;
 }
 
@@ -52,7 +58,7 @@ interface Line {
   readonly text: string;
 }
 
-/** One pass over a file. It has at least one part. */
+/** Reads a file once and yields its parts. Even a file without keys has one part. */
 export class FileParts {
   private readonly dump: DumpReader;
   private readonly isRenamed: boolean;
@@ -88,8 +94,9 @@ export class FileParts {
   }
 
   /**
-   * After the pass: the revision of the source, above which the target continues, so that its fencing tokens do not
-   * fall. Undefined unless the file is from etcd, or is a verified export whose keys keep their names.
+   * The revision of the source, available once all parts have been read. The target continues above that revision, so
+   * that its fencing tokens do not fall. Undefined unless the file is from etcd, or is a verified export whose keys
+   * keep their names.
    */
   get sourceRevision(): number | undefined {
     const { revision, isOfEtcd, isVerified } = this.dump;
@@ -97,7 +104,10 @@ export class FileParts {
     return succeeds && revision !== null && revision > 0 ? revision : undefined;
   }
 
-  /** After the pass: the result that one request with the whole file would have. */
+  /**
+   * Combines the results of the parts into the result that a single request with the whole file would have. Call it
+   * after all parts have been read.
+   */
   resultOf(parts: readonly ImportResult[]): ImportResult & { readonly keys: number; readonly content: string } {
     const { format, keys, skipped, warning, isVerified, contentChecksum: content } = this.dump;
     const sum = (name: "created" | "replaced" | "skipped" | "expired" | "deleted" | "differing"): number =>

@@ -72,7 +72,10 @@ class FileRestore {
     this.attempts = new Attempts(id, context.output);
   }
 
-  /** A damaged file may show only at its end, so a dry run comes first. */
+  /**
+   * Restores the file with a single request. A dry run comes first, because damage may become apparent only at the end
+   * of the file.
+   */
   async whole(): Promise<ImportResult> {
     const { path, flags, context } = this;
     const reading = { ...importOptionsOf(flags), accept_loss: flags.acceptLoss, format: flags.format };

@@ -7,7 +7,10 @@ import { type Context, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
 
-/** Names the writes that the target of a restore from the bucket does not have afterwards, with their remedies. */
+/**
+ * Returns warnings, each with a remedy, about writes that the target is missing after a restore from the bucket. Those
+ * are changes of the source since its backup, and values of the target that the restore overwrites.
+ */
 export function lossesOf(result: ImportResult, isPreview: boolean, { connection: { group } }: Context): string[] {
   const { from, overwritten = 0, undo_revision: revision } = result;
   const losses: string[] = [];
