@@ -4,8 +4,8 @@ import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts
 import type { GroupReport, MemberReport } from "../members/node-status.ts";
 
 /**
- * One node in the response. Only the fields that `findings.ts` needs to rate a group's health are typed. Only a
- * reachable node has those after `reason`.
+ * One node in the response. Only the fields that `findings.ts` needs to rate a group's health are typed. The fields
+ * after `reason` are missing if the node is unreachable.
  */
 export interface NodeState {
   readonly id: string;
@@ -65,8 +65,9 @@ export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupRepo
 }
 
 /**
- * Finds out why the present leader was elected, from its own status. For a transfer, that also has the reason of the
- * former leader, unless one of the two runs 0.7.0. The reason is then taken from the former leader's status.
+ * Finds out why the present leader was elected, from its own status. After a transfer, that status also says why the
+ * former leader handed over. If one of the two nodes runs 0.7.0, this reason is taken from the former leader's status
+ * instead.
  */
 function leaderChangeOf(statuses: readonly NodeStatus[], term: number | undefined): Pick<GroupState, "leader_change"> {
   const winner = statuses.find(({ elected }) => elected?.term === term);

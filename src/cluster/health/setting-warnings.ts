@@ -115,7 +115,10 @@ export function unsafeProfile({
   return name === "laptop" ? 'RAFT_PROFILE is "laptop", whose timeouts depose healthy leaders between regions.' : null;
 }
 
-/** Returns a message if a table of an earlier wrangler.toml replaces the active profile with another protocol. */
+/**
+ * Returns a message if `RAFT_TIMINGS` replaces the active profile with a table that omits flags of `deployedProtocol`,
+ * as the tables of an earlier wrangler.toml do. The nodes then run another protocol than the profile's.
+ */
 export function outdatedProfile(env: Variables): string | null {
   const { RAFT_PROFILE: name = defaultProfile, RAFT_TIMINGS: tables } = env;
   if (typeof name !== "string" || !Object.hasOwn(profiles, name) || !isObject(tables)) return null;

@@ -78,9 +78,9 @@ export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "he
 
 export interface Survey {
   readonly groups: readonly SurveyedGroup[];
-  /** About the deployment itself. */
+  /** The problems of the deployment as a whole. Those of a single group are in its `health`. */
   readonly findings: readonly Finding[];
-  /** What the webhook was last told, by group. Undefined if the monitor does not respond. */
+  /** The state that was last sent to the alert webhook, by group. Undefined if the monitor does not respond. */
   readonly announced: ReadonlyMap<string, string> | undefined;
 }
 
@@ -97,7 +97,10 @@ export interface SurveyOptions {
 
 /** A report of another format is ignored, so its group is asked again. */
 const format = 1;
-/** If a survey has no time left for a group that is due, and its report is older than this, it counts as unchecked. */
+/**
+ * A survey can run out of time before it has asked each group that is due. Such a group counts as unchecked if its
+ * report is older than this.
+ */
 const maxWaitMs = 15 * 60_000;
 /**
  * The maximum age of reports while some group has an unreachable node. Idle groups have then probably lost their nodes

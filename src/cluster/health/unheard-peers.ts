@@ -6,9 +6,15 @@ import type { Target } from "../access/target.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { type GroupReport, idsOf, isMajority, reportGroup } from "../members/node-status.ts";
 
-/** Most peers respond within the first pause. Both together exceed the round trip between any two regions. */
+/**
+ * The pauses before the leader is asked again about its silent peers. Most peers respond within the first pause. Both
+ * pauses together exceed the round trip between any two regions.
+ */
 const pausesMs = [250, 750];
-/** A healthy peer responds to each heartbeat. A leader counts as stalled if it has heard no majority for so many of them. */
+/**
+ * A healthy peer responds to each heartbeat. A leader counts as stalled if no majority has responded for this number of
+ * heartbeat intervals.
+ */
 const missedHeartbeats = 2;
 
 interface Contacts {

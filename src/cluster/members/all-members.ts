@@ -16,7 +16,10 @@ const reportBytes = { status: 16 * 1024, metrics: 64 * 1024 } as const;
 /** A report takes a few rounds of calls. */
 export const maxReportMs = 10_000;
 
-/** Runs `work` when there is memory for a report of so many nodes. Throws `overloaded` if none becomes free in half the time. */
+/**
+ * Runs `work` when there is memory for a report on `nodes` nodes. Throws `overloaded` if that memory does not become
+ * free within half of `timeoutMs`.
+ */
 export async function withReportMemory<Result>(
   { path, timeoutMs }: Pick<NodeCall, "path" | "timeoutMs">,
   nodes: number,
@@ -67,7 +70,7 @@ export async function findMember(nodes: NodeClient, target: Target, id: string):
     const call = statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs));
     const asked = await withReportMemory(call, nodes.members(target).length, () => callMembers(nodes, target, call));
     const isSilent = asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded");
-    // Another request may be reading the records.
+    // Another request may be reading the recorded members of the group, which can include this node.
     if (isSilent && find() === undefined) await pause(Math.min(target.timeoutMs / 4, 2 * firstDiscoveryMs));
     const joined = find();
     if (joined !== undefined) return joined;

@@ -21,15 +21,22 @@ export interface NodeMeasures {
   /** How much longer the median call takes if the node writes. */
   readonly commitMs: number;
   readonly largeCallMs: number;
-  /** How far the node's clock is ahead of the Worker's. The median, because a right clock also lags now and then. */
+  /**
+   * How far the node's clock is ahead of the Worker's. This is the median of the samples, because even a correct clock
+   * lags now and then.
+   */
   readonly clockOffsetMs: number;
   readonly clockMarginMs: number;
   /** How many of `concurrentCalls` were open at the node together. */
   readonly callsAtOnce: number;
-  /** The same for calls that the node makes in two of its events. Null unless it follows a leader, and runs 0.5.0 or later. */
+  /**
+   * How many calls were open together when the node itself made them, in two of its events. Null unless the node
+   * follows a leader, and runs 0.5.0 or later.
+   */
   readonly objectCallsAtOnce: number | null;
+  /** Whether a timer of the node has fired during a chain of other timers. */
   readonly hasTimerFired: boolean;
-  /** Null: the node runs 0.3.0. */
+  /** The result of `blockEndsLater` (`support/observed.ts`) at the node. Null if the node runs 0.3.0. */
   readonly blockEndsLater: boolean | null;
 }
 
@@ -37,7 +44,7 @@ type TimedAnswer = DiagnosisAnswer & { readonly sentMs: number; readonly receive
 
 const samples = 3;
 export const largeCallBytes = 500_000;
-/** More than the six that the platform documents. */
+/** The number of calls that are sent at once. It exceeds the platform's documented limit of six open calls. */
 const concurrentCalls = 8;
 /** The platform may never respond to the call that has ended an instance. */
 const restartCallMs = 2000;

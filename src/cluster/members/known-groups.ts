@@ -47,9 +47,9 @@ interface Reader {
 }
 
 /**
- * Looks a name up in the directory. A name never leaves the directory, so only its absence needs a majority. If the
- * linearizable read is late or fails, this also asks each node, because any one of them can prove that the name is
- * there.
+ * Looks a name up in the directory, with a linearizable read. If that read is late or fails, this also sends a stale
+ * read to each node. A name never leaves the directory, so even a stale node can prove that the name is there. Only the
+ * absence of a name needs a majority.
  */
 async function isListed(
   cluster: Reader,

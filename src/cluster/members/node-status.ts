@@ -30,7 +30,7 @@ export interface GroupReport {
   readonly nodes: readonly MemberReport[];
   /** The calls without a response, for `noAnswer`. */
   readonly unanswered: readonly NodeAttempt[];
-  /** Of the nodes that responded. */
+  /** The statuses of the nodes that responded. */
   readonly statuses: readonly NodeStatus[];
   /** The status of the best informed node. Undefined if none responded. */
   readonly newest: GroupStatus | undefined;

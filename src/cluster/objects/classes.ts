@@ -1,4 +1,10 @@
-/** Finds the replicated classes of a Worker by the names of their bindings. */
+/**
+ * Lists the Durable Object classes that a Worker binds, and finds the registries of their backups in the bucket.
+ *
+ * The objects of a replicated class (one that this library runs on Raft groups) register in the R2 bucket of the
+ * backups. A `Registry` has these entries for one class of one deployment. Several deployments can use the same bucket,
+ * so each one publishes the id of its registry under the name of the binding, where the others find it.
+ */
 
 import { type Env, isNamespace, localObjectBinding } from "../../env.ts";
 import { ignoringLock, listBucket, putText } from "../base/bucket.ts";
@@ -7,7 +13,10 @@ import { objectsFolder, Registry } from "./registry.ts";
 export interface ObjectClass {
   /** The name of its binding. */
   readonly name: string;
-  /** The environment of its groups. */
+  /**
+   * The Worker's environment with this binding as `RAFT_NODE`. Each replicated object is a Raft group, and calls with
+   * this environment reach the nodes of those groups.
+   */
   readonly env: Env;
   readonly registry: Registry;
 }
@@ -21,14 +30,20 @@ export interface Relative {
 
 const maxRelatives = 50;
 
-/** A binding does not show whether its class is replicated, so these include plain ones. */
+/**
+ * Returns the Durable Object bindings of the application. A binding does not show whether its class is replicated, so
+ * the result includes classes without replication.
+ */
 export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
   return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
     isNamespace(binding) && name !== "RAFT_NODE" && name !== localObjectBinding ? [[name, binding] as const] : [],
   );
 }
 
-/** These include plain classes too. Empty without a bucket. */
+/**
+ * Returns each class of `classBindings` with its registry. The registries are in the bucket `RAFT_BACKUPS`, so the
+ * result is empty if that bucket is not bound.
+ */
 export function boundClasses(env: Env): readonly ObjectClass[] {
   const bucket = env.RAFT_BACKUPS;
   if (bucket === undefined) return [];
@@ -39,7 +54,10 @@ export function boundClasses(env: Env): readonly ObjectClass[] {
   }));
 }
 
-/** Only replicated objects register, so this also proves that the binding takes the calls of nodes. */
+/**
+ * Whether an object of the class has registered. Only replicated objects register. So a true result also proves that
+ * the class is replicated, and that its objects understand the calls that are sent to Raft nodes.
+ */
 export async function hasObjects({ registry }: ObjectClass): Promise<boolean> {
   return (await registry.entries(1)).length > 0;
 }
@@ -72,7 +90,10 @@ function folderOf({ name }: ObjectClass): string {
   return `${objectsFolder}classes/${name}/`;
 }
 
-/** In the order of their first backups. */
+/**
+ * Returns the ids of the registries that deployments have published for this binding, in the order of their first
+ * backups.
+ */
 async function registriesOf(found: ObjectClass, limit = maxRelatives): Promise<readonly string[]> {
   const keys = await listBucket(found.registry.bucket, { prefix: folderOf(found) }, limit);
   return [...new Set(keys.map(({ key }) => key.slice(key.lastIndexOf("/") + 1)))];

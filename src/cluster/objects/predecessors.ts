@@ -11,10 +11,10 @@ import { type ObjectClass, relativesOf, timeOfFirstBackup } from "./classes.ts";
 import type { ObjectEntry, Registry } from "./registry.ts";
 
 export interface EarlierObject {
-  /** Its key in lists. */
+  /** The key of the object's entry in a registry, by which lists are sorted. */
   readonly position: string;
   readonly entry: ObjectEntry;
-  /** That of the deployment which had the object last. */
+  /** The registry of the deployment that had the object last. */
   readonly registry: Registry;
 }
 
@@ -26,9 +26,15 @@ export interface LeftBehind {
   readonly isUnsaved: boolean;
 }
 
-/** Health makes the comparison at each request, with one call of the bucket for every 1,000 objects. */
+/**
+ * The most objects that are compared. Each request for health repeats the comparison, with one call of the bucket for
+ * every 1,000 objects.
+ */
 const maxCompared = 10_000;
-/** An operator may leave objects behind on purpose, as in a preview, so the comparison ends. */
+/**
+ * The comparison ends this long after this deployment's first backup, because an operator may leave objects behind on
+ * purpose, as in a preview.
+ */
 const comparedForMs = 30 * 86_400_000;
 
 /** Returns the first objects in the order of their positions. */
@@ -65,7 +71,8 @@ export async function leftBehind(found: ObjectClass): Promise<readonly LeftBehin
   const objects = (await earlierObjects(found, maxCompared)).filter(({ entry }) => entry.state === "present");
   if (objects.length === 0) return [];
   const inherited = await found.registry.inherited(maxCompared);
-  // The two lists have different orders. If this one is cut short, it says nothing about the groups after its end.
+  // `inherited` has the objects that were restored here, and is sorted by group instead of by position. If the limit
+  // has cut it short, it says nothing about the groups after its end.
   const lastKnown = inherited.size < maxCompared ? undefined : [...inherited.keys()].at(-1);
   const unsaved = new Set<string>();
   for (const [registry, own] of Map.groupBy(objects, (one) => one.registry)) {

@@ -21,7 +21,7 @@ export interface ObjectBackup {
   readonly timeMs: number;
   readonly bytes: number;
   readonly reason: (typeof backupReasons)[number];
-  /** The id of the registry that has it. */
+  /** The id of the registry that has the backup. */
   readonly registry: string;
 }
 
@@ -37,7 +37,7 @@ export interface ObjectEntry {
   /** A `moved` object has its data in the plain class. */
   readonly state: "present" | "deleted" | "moved";
   readonly lastBackup?: ObjectBackup;
-  /** The round of notices that the last backup has begun. 0.5.0 does not store it. */
+  /** The round of notices that the last backup has begun. Release 0.5.0 does not store this field. */
   readonly round?: number;
 }
 
@@ -82,7 +82,10 @@ const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
 const stampOf = (timeMs: number): string => String(Math.floor(timeMs)).padStart(13, "0");
 const randomTag = (): string => crypto.randomUUID().slice(0, 8);
 
-/** So many characters of a name are in its key, which can have 1,024 bytes. */
+/**
+ * The key of an entry has at most this many characters of the object's name, because an R2 key is limited to 1,024
+ * bytes.
+ */
 export const maxPrefixLength = 64;
 const encodeName = (name: string): string => encodeURIComponent(name.slice(0, maxPrefixLength).toWellFormed());
 

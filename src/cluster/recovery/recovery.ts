@@ -30,8 +30,8 @@ import type { Target } from "../access/target.ts";
 /** How long a majority has to respond. An election around the world is shorter. */
 const maxProofMs = 12_000;
 /**
- * How long one read of a record of members may take. Such an object lists the nodes that have ever joined the group,
- * and may be lost as well.
+ * How long one read of a record of members may take. A record of members is a Durable Object that lists the nodes that
+ * have ever joined the group. It may be lost together with the majority.
  */
 const maxRecordMs = 2000;
 /** These pauses give about ten calls to each node within the default timeout. */
@@ -43,7 +43,10 @@ export interface Recovery {
   readonly node: string;
   /** Whether to go on although another node has a newer log, or knows that the survivor was removed. */
   readonly force: boolean;
-  /** Any query of the target's `machine`. */
+  /**
+   * The query for the linearizable read that tests whether the group is alive. Any query of the target's `machine` will
+   * do.
+   */
   readonly probe: Uint8Array;
 }
 
@@ -116,7 +119,10 @@ export async function recoverGroup(
   return { ...answer, position: attempt.position };
 }
 
-/** A user's state machine must not get the library's query, so its leader only confirms that it leads. */
+/**
+ * Resolves if the group has a working leader. A user's state machine must not get the library's query, so the leader of
+ * such a group is only asked to confirm that it leads.
+ */
 async function proveAlive(cluster: ClusterClient, target: Target, probe: Uint8Array): Promise<NodeAnswer> {
   const read = target.machine && (await cluster.query(target, probe).catch(ignoring("misconfigured")));
   return read ?? (await cluster.confirm(target));

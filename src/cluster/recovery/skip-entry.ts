@@ -81,7 +81,8 @@ export async function skipEntry(
     const asked = await step("ask");
     if (asked.applied.length > 0) throw wasApplied(entry, asked);
     if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
-    // A member with a larger disk may have led, and have acknowledged all these commands.
+    // A silent member with a larger disk may not have failed at this entry. It may have been the leader, and have
+    // acknowledged all these commands.
     const silent = members.map(({ id }) => id).filter((id) => !asked.willing.includes(id));
     if (onward && !force && silent.length > 0) {
       const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;

@@ -70,7 +70,10 @@ export function confirmLeader(nodes: NodeClient, target: Target, body: Uint8Arra
   );
 }
 
-/** The leader first confirms that it leads and has applied all committed entries. Its status can only be newer. */
+/**
+ * Returns the leader's status. The leader first confirms that it leads and has applied all committed entries, so the
+ * status is at least as new as that confirmation.
+ */
 export async function readLeaderStatus(nodes: NodeClient, target: Target): Promise<GroupStatus> {
   for (const deadline = new Deadline(target.timeoutMs); ;) {
     const left = { ...target, timeoutMs: deadline.remainingMs };
@@ -95,7 +98,10 @@ export class LeaderSearch implements Route<Answer> {
   private hops = 0;
   /** Whether only quiescent followers had named the leader of the last attempt. If it is silent, they can start an election at once. */
   private isOnHearsay = false;
-  /** The nodes that responded to the discovery which has found that hearsay, unless another search has made it. */
+  /**
+   * The nodes that responded to the discovery in which only quiescent followers named the leader. Undefined if another
+   * search ran that discovery.
+   */
   private witnesses: Discovered["answered"] | undefined;
   private ownCalls: OpenCalls | undefined;
 
@@ -105,8 +111,8 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   /**
-   * The open calls for a status. If the caller is itself a node, all its searches share them, because they also share
-   * its six calls.
+   * The status calls that are still open, by node. If the caller is itself a node, all its searches share this map,
+   * because they also share the platform's limit of six open calls.
    */
   get openCalls(): OpenCalls {
     const { target, view } = this.loop;

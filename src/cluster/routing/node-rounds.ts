@@ -55,7 +55,10 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
   private needsPreparation = false;
   private hasTimedOut = false;
   private prefersLeader = false;
-  /** The proof from before the last attempt, which says nothing about its failure. */
+  /**
+   * The proof of a leader that the view had before the last attempt began. It is too old to explain a failure of that
+   * attempt.
+   */
   private outdatedProof: object | undefined;
   /** The nodes that have waited in vain although the group had a leader. */
   private readonly stranded: string[] = [];

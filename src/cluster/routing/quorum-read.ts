@@ -27,7 +27,10 @@ const maxVoters = 5;
 /** The share of quorum reads that wake the group all the same, because only an active group compares its replicas. */
 const wakingShare = 0.01;
 
-/** Only the leader sees all requests of a caller with a limited rate. */
+/**
+ * Whether a read may be a quorum read. A caller with a rate limit must read at the leader, because only the leader sees
+ * all of its requests.
+ */
 export function mayAskMajority({ rate, env }: Target): boolean {
   return rate === undefined && routesWith(env, "quorumReads");
 }

@@ -31,7 +31,10 @@ export interface Handling {
   readonly failure: Failure;
   /** Whether the node's message replaces that of `failure`. */
   readonly hasReason?: true;
-  /** Whether a node that was called as the leader is known not to lead, or may not. */
+  /**
+   * What the refusal shows about a node that was called as the leader. `other`: it does not lead. `uncertain`: it may
+   * have lost the leadership.
+   */
   readonly leader?: "other" | "uncertain";
   /** Whether the node repeats the refusal until an operator intervenes. */
   readonly isLasting?: true;

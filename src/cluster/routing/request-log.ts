@@ -49,7 +49,10 @@ export class RequestLog {
   private periodEndsMs = 0;
   private omitted = 0;
   private collected: Troubles = { counts: {}, lines: [] };
-  /** The monitor may be in the region that has failed. So a report is kept, and a later request sends it again. */
+  /**
+   * The counts and lines whose receipt the monitor has not confirmed. The monitor may be in the region that has failed,
+   * so they are kept, and a later request sends them again.
+   */
   private unconfirmed: (Troubles & { readonly id: string }) | undefined;
   private hasNews = false;
   private nextSendMs = 0;

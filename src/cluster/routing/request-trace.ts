@@ -13,7 +13,7 @@ interface TracedAttempt {
   outcome: string;
 }
 
-/** Of more attempts, the trace keeps the first ones and the last one. */
+/** The most attempts in a trace. If a request makes more, the trace keeps the first attempts and the last one. */
 const maxAttempts = 8;
 
 export class RequestTrace {

@@ -44,7 +44,10 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
   readonly repeatable: boolean;
   /** Numbers the attempts, if earlier calls belong to the same request. */
   readonly attempts?: Attempts;
-  /** How many of those calls had commands that timed out at the leader. Each doubles the time of an attempt. */
+  /**
+   * How many earlier calls of the same request had commands that timed out at the leader. Each such call doubles the
+   * time of an attempt.
+   */
   readonly timeouts?: number;
   /** Given if the call is only a step of a request. The loop then adds to this trace, and leaves the log to its owner. */
   readonly trace?: RequestTrace;
@@ -52,8 +55,8 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
 
 /**
  * The reasons for which a request pauses. `backoff`: an attempt has failed. `search`: another request is looking for
- * the leader. `response`: the leader has yet to respond to the `FirstCalls`. `window`: too many calls are queued at the
- * node (`CallWindow`).
+ * the leader. `response`: the leader has not responded lately, and already has the few calls that such a leader gets
+ * (`FirstCalls`). `window`: too many calls are queued at the node (`CallWindow`).
  */
 export type Pause = "backoff" | "search" | "response" | "window";
 export type RouteStep = MemberSpecification | Pause;

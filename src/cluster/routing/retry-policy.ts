@@ -19,7 +19,7 @@ import { isOverloaded, type NodeCall, type Position, type Unserved } from "./tra
 
 /** How long a node may take to return its status: two round trips around the world. */
 export const firstDiscoveryMs = 600;
-/** The limit up to which that time grows, for nodes that may be overloaded. */
+/** The time of a discovery grows from `firstDiscoveryMs` up to this limit, because the nodes may be overloaded. */
 export const maxDiscoveryMs = 5000;
 /** If a search for the leader takes longer than this, the cause may be more than an election. */
 const maxElectionMs = 2000;
@@ -63,8 +63,8 @@ const maxLateBackoffMs = 1000;
  */
 export const callKinds = {
   read: { hasEffect: false, mayRepeat: true, growth: patienceFactor },
-  // These two kinds grow too. With a fixed time, a slow majority would confirm or commit each attempt just after its
-  // end.
+  // The attempts of a confirmation and of a write with an idempotency key also get longer after a timeout. With a fixed
+  // time, a slow majority would confirm or commit each attempt just after its end.
   confirmation: { hasEffect: false, mayRepeat: true, growth: 2 },
   keyedWrite: { hasEffect: true, mayRepeat: true, growth: 2 },
   commandStream: { hasEffect: false, mayRepeat: true, growth: 1 },

@@ -44,7 +44,10 @@ export interface TxnLine {
   readonly nowMs: number;
   readonly txn: TxnOperation;
   readonly isRead: boolean;
-  /** Why the write can no longer be executed. An earlier attempt may have arrived in time. */
+  /**
+   * The error if the write's `expires_at` has passed, so that it can no longer be executed. An earlier attempt may have
+   * arrived in time.
+   */
   readonly expired?: ApiError;
 }
 
@@ -86,8 +89,8 @@ export interface LineRead {
 }
 
 /**
- * Runs each read at its revision, and returns the results by `at`. If a compaction has passed that revision, a read that may
- * move gets the present one.
+ * Runs each read at its revision, and returns the results by `at`. If that revision has been compacted, a read with
+ * `mayMove` is repeated at the present revision.
  *
  * @param query returns one result for each read
  * @param hasLaterWrites whether writes have followed these lines meanwhile

@@ -34,7 +34,10 @@ export function leftMsAt({ ttlMs, expiresAtMs }: Omit<LeaseTerms, "isOwn">, time
   return Math.max(1, Math.min(ttlMs, expiresAtMs - timeMs));
 }
 
-/** The cluster time of a revision, or the present one for 0. Nodes before 0.3.0 know neither. */
+/**
+ * Returns the cluster time of a revision, or the present cluster time for revision 0. Nodes before 0.3.0 report no
+ * times, so the Worker's clock is used for them.
+ */
 export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
   const found = await tryQuery(ask, { kind: "times", first: revision, limit: revision === 0 ? 0 : 1 });
   if (found === null) return Date.now();
@@ -73,8 +76,8 @@ export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): P
 }
 
 /**
- * For items that existed at `revision` and are gone now. Returns false if each has lasted until the end of the lease
- * that it had then.
+ * Whether one of the items in `gone` may have ended before its lease. The items existed at `revision`, and no longer
+ * exist. Returns false if each has lasted until the end of the lease that it had then.
  */
 export async function hasEndedEarly(ask: Ask, gone: readonly Item[], revision: number): Promise<boolean> {
   const leases = await readLeases(ask, gone, revision);

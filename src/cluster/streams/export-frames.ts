@@ -1,8 +1,8 @@
 /**
- * Writes and verifies the frames of an export, which an empty one ends.
+ * Writes and verifies the frames of an export, of which the last is empty.
  *
- * Each has a length, a SHA-256 and its content. The digest is that of the digest before and the SHA-256 of the content, so no frame
- * can be missing, out of order, or from another export.
+ * Each frame has a length, a digest and its content. The digest is the SHA-256 of the previous frame's digest followed
+ * by the SHA-256 of the content. So a frame that is missing, out of order, or from another export is detected.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -10,7 +10,10 @@ import { sha256 } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
 import { type ChunkReader, chunkReader } from "../routing/transport/chunk-reader.ts";
 
-/** The first byte of an export. Replicated objects have the first two, and a user's own state machine has the third. */
+/**
+ * The first byte of an export, which names its format. Replicated objects use `whole` and `framed`, and a user's own
+ * state machine uses `machine`.
+ */
 export const exportFormats = { whole: 1, framed: 2, machine: 3 } as const;
 export const digestBytes = 32;
 /** No frame and no export of format 1 is larger. */
@@ -34,7 +37,7 @@ async function chained(before: Uint8Array, content: Uint8Array): Promise<Uint8Ar
   return await sha256(concatenate([before, await sha256(content)]));
 }
 
-/** Bytes in pieces of any length, wherever the chunks of their stream end. */
+/** Reads an export in pieces of the requested length, regardless of where the chunks of its stream end. */
 export class ExportInput {
   private readonly reader: ChunkReader | null;
   private readonly errorFor: (flaw: "cut" | "damaged") => Error;

@@ -29,7 +29,10 @@ const checkIntervalMs = 10_000;
 const maxSilentChecks = 3;
 /** The interval for a lively stream, whose node has promised a part every second (`internalHeader.lively`). */
 const livelyIntervalMs = 650;
-/** Such a stream may be silent for so many checks within a message, because a chunk of it can take seconds. */
+/**
+ * In the middle of a message, a lively stream may be silent for this number of checks, because one chunk of a message
+ * can take seconds.
+ */
 const maxChecksInMessage = 7;
 
 /** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
@@ -46,8 +49,9 @@ export async function openNodeStream(
 }
 
 /**
- * How long a new WebSocket waits before it goes to the client. If the client has reset its connection by then, the runtime ends
- * the request, and the node learns it. Later, the node would keep the socket for good (workerd 1.20261023).
+ * How long a new WebSocket waits before it goes to the client. If the client has reset its connection by then, the
+ * runtime ends the request, and the node notices that. If the reset is noticed only later, the node keeps the socket
+ * forever (workerd 1.20261023).
  */
 const departureMs = 5;
 
@@ -66,7 +70,10 @@ export async function openNodeSocket(
   return opening;
 }
 
-/** `take` returns what the response has opened, null if that is nothing. */
+/**
+ * Sends the request that opens a stream. `take` returns the stream in the response, or null if the response has no
+ * stream.
+ */
 async function open<Stream>(
   member: MemberSpecification,
   call: NodeCall,

@@ -38,7 +38,10 @@ export interface SubscribeOptions extends SubscribeRequest {
   readonly signal?: AbortSignal | undefined;
   /** The stream's place in the isolate's count of open watches. The stream releases it at its end. @hidden */
   readonly slot?: Slot | undefined;
-  /** Runs each opening after the first, for a request with many streams. They tend to fail together. @hidden */
+  /**
+   * Schedules each reopening of the stream. It is meant for a request with many streams, because those tend to fail
+   * together. @hidden
+   */
   readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;
 }
 
@@ -60,7 +63,7 @@ export interface MessageStream extends AsyncIterableIterator<Uint8Array> {
 /** How long a stream may be without a node: more than an election around the world takes. */
 export const maxBreakMs = 30_000;
 
-/** If a node's stream fails sooner and without a message, the next one opens only after a pause. */
+/** If a node's stream fails within this time and has delivered no message, the next stream opens only after a pause. */
 const minLifeMs = 1000;
 
 /** Opens the stream at some node. The node `avoid` is tried last. */
@@ -77,7 +80,10 @@ export class ResumingStream implements MessageStream {
   private readonly onAbort = (): void => this.stop();
   private over = false;
   private openedMs = Date.now();
-  /** Since when no node has served the stream for at least `minLifeMs` or with a message. Null while one does. */
+  /**
+   * When the present break began, or null if there is no break. A break ends when a node has delivered a message, or
+   * has served the stream for at least `minLifeMs`.
+   */
   private brokenSinceMs: number | null = null;
   private readonly backoff = new Backoff(50, 1000);
 

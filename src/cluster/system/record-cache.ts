@@ -20,7 +20,7 @@ const refreshAgeMs = 5000;
 /** How long a request waits for a record, unless it has a longer timeout. */
 const lookupTimeoutMs = 5000;
 
-/** So much is remembered even if the isolate has no memory left for caches. */
+/** The cache may keep this many bytes even if the isolate has no memory left for caches. */
 const minBytes = 256 * 1024;
 /** The memory of an entry without its record. */
 const entryBytes = 256;
@@ -64,8 +64,8 @@ export abstract class RecordCache<Value> {
   protected abstract bytesOf(value: Value): number;
 
   /**
-   * Compares two records, so that a record which was read again can be replaced by the copy in memory. For records that
-   * can be large.
+   * Compares a record that was read again with the cached one. If they are equal, the cached copy stays in use, which
+   * saves memory. A subclass defines this method if its records can be large.
    */
   protected equal?(one: Value, other: Value): boolean;
 

@@ -29,18 +29,27 @@ import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cu
 export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOptions, "inTurn"> {
   /** The start of the watch. Missing: the next change. */
   readonly from?: WatchPoint;
-  /** The revision of the last event that the reader has. A store that has not reached it is another one. */
+  /**
+   * The revision of the last event that the reader has. If the store has not reached this revision, that event came
+   * from a different store, and the watch fails as `compacted`.
+   */
   readonly seenRevision?: number;
   readonly withPrevious?: boolean;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
   /** The interval of progress messages while there are no events. Missing: none. */
   readonly progressMs?: number;
-  /** Returns a watch whose first revision was compacted, and which ends with that message. Missing: an `ApiError`. */
+  /**
+   * What happens if the first revision was compacted. If true, `openWatch` returns a watch that ends with a `canceled`
+   * message. Otherwise it throws an `ApiError`.
+   */
   readonly reportsCompaction?: boolean;
   /** See `WatchRequest`. */
   readonly withIndex?: true;
-  /** Throws an `ApiError` when its node fails, for a reader that has another way. */
+  /**
+   * If true, the watch throws an `ApiError` when its node fails, instead of continuing at another node. The reader then
+   * handles the failure itself.
+   */
   readonly endsWithNode?: boolean;
   /** Whether the caller only passes the events on, which takes less memory. */
   readonly isPlain?: boolean;

@@ -45,9 +45,9 @@ export function idOf({ revision, events }: WatchPoint): string {
 export class WatchCursor {
   /** The first revision with unread events. 0 while it is unknown. */
   private revision: number;
-  /** How many of its events have been read. */
+  /** How many events of `revision` have been read. */
   private read: number;
-  /** How many of them the current stream has sent. */
+  /** How many events of `revision` the current stream has sent. */
   private sent = 0;
   private opened = false;
 

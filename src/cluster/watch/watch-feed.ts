@@ -24,7 +24,7 @@ import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
  * its whole message in memory.
  */
 export const maxLagBytes = 4 * 1024 * 1024;
-/** How much of its latest events a feed keeps, for members that start a moment ago. */
+/** How many bytes of its latest events a feed keeps, for new members that start at a slightly earlier revision. */
 const maxRecentBytes = 1024 * 1024;
 /**
  * When the isolate is short of memory, the two limits above shrink to these. They are small, because an isolate can
@@ -46,7 +46,7 @@ interface Link {
 interface Backlog {
   readonly first: Link;
   count: number;
-  /** `readBytes` before the first one. */
+  /** The feed's `readBytes` before it read the event `first`. */
   readonly sinceBytes: number;
 }
 
@@ -76,7 +76,7 @@ interface Recent {
 export class WatchFeed {
   /** All events up to this revision have been distributed. */
   revision: number;
-  /** The same, or the next revision if a part of it has been distributed. */
+  /** Equal to `revision`, or to the next revision if a part of that has been distributed. */
   seenRevision: number;
   private readonly watch: PatientWatch;
   private readonly progressMs: number;
@@ -84,14 +84,14 @@ export class WatchFeed {
   private readonly tree = new RangeTree<FeedMember>();
   /** The members that have events, the slowest first. */
   private readonly waiting = new Map<FeedMember, Backlog>();
-  /** What the members that are still sending have taken, and its sum. */
+  /** The bytes that each member has taken and is still sending to its client. `copiedBytes` is their sum. */
   private readonly copies = new Map<FeedMember, number>();
   private copiedBytes = 0;
   private last: Link | null = null;
   private readonly recent: Recent[] = [];
   private readonly share = isolate.memory().share("backlogs");
   private recentBytes = 0;
-  /** The first revision of which `recent` lacks nothing. */
+  /** The first revision from which on `recent` has all events. */
   private recentFrom: number;
   private readBytes = 0;
   private progressAtMs = Date.now();

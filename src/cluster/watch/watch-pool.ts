@@ -74,7 +74,10 @@ export class WatchPool {
   private readonly signal: AbortSignal;
   private readonly feeds = new Map<string, SharedFeed>();
   private readonly ownSlots = new StreamSlots();
-  /** Streams open one after the other in each lane. */
+  /**
+   * The last opening of each lane. A lane is a queue in which streams open one after the other, and there are at most
+   * `maxOpenings` lanes.
+   */
   private readonly lanes: Promise<unknown>[] = [];
   private lastRead: Promise<unknown> = Promise.resolve();
   private nextRead: Promise<number> | null = null;
@@ -92,7 +95,10 @@ export class WatchPool {
     return await (range === undefined ? this.openOwn(options, slot) : this.openShared(options, range));
   }
 
-  /** For `SharedWatch` only. A watch that has begun waits as long for a stream as after the failure of its node. */
+  /**
+   * Opens a stream within `timeoutMs`. If the stream has to be opened again later, that may take `maxBreakMs`, as after
+   * the failure of a node. It is public only for `SharedWatch`.
+   */
   async openStream(options: WatchOptions, timeoutMs = this.store.target.timeoutMs): Promise<PatientWatch> {
     return new PatientWatch(await this.openInLane(options, timeoutMs), options, (again) =>
       this.openInLane(again, maxBreakMs),

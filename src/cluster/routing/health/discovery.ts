@@ -55,7 +55,7 @@ export function askForLeader(
   const failed: Unserved[] = [];
   const quiescent: MemberSpecification[] = [];
   const generations = new Map<string, number>();
-  // Such a node has missed a recovery or a new creation, and can't start an election.
+  // A node of an earlier generation has missed a recovery or a new creation of the group, and can't start an election.
   const isOutdated = ({ id }: MemberSpecification): boolean =>
     (generations.get(id) ?? Infinity) < (view.position?.generation ?? 0);
   const rankOf = (member: MemberSpecification): number => (isOutdated(member) ? 2 : Number(member.id !== chosen));
@@ -73,8 +73,8 @@ export function askForLeader(
       const fault = attempt.kind === "unreachable" ? attempt.error : status?.paused?.reason;
       if (isLaterFormat(fault) && isVoter(member)) rolledBack += 1;
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
-      // The discovery waits for the node that an operator has chosen as leader, unless that was already in doubt. So if
-      // it hangs, it delays only one discovery.
+      // If an operator has chosen a node as leader, the discovery waits for that node, unless it was already in doubt
+      // (a call to it had failed or was overdue). So a chosen node that hangs delays only one discovery.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       // The leader of the latest generation and term counts. A node that was away names a former leader, and no other
@@ -104,7 +104,8 @@ export function askForLeader(
       if ((haveAllFailed && present === members) || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       hasEnded = true;
-      // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
+      // A new group of the same name would begin on the nodes in wrangler.toml. So only those nodes can show that the
+      // group was not created again.
       const isDeleted = isGone && leader === undefined && members === target.members;
       const silent = leader === undefined ? (named?.leader ?? null) : null;
       const failure = answered.length > 0 ? "no_leader" : "unavailable";

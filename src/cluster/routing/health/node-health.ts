@@ -7,13 +7,16 @@
  * to all of these.
  */
 
-/** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
+/**
+ * A node is doubted if it has left its calls unanswered for this long, which is longer than a write around the world
+ * takes.
+ */
 export const maxSilenceMs = 400;
-/** A response that takes longer is late. */
+/** A response within this time is prompt, and any other is late. */
 export const promptMs = 1000;
-/** For so long a prompt response shows that this isolate hears its node. */
+/** After a prompt response, the node counts as heard by this isolate for this long. */
 const heardForMs = 3000;
-/** For so long other nodes are preferred to one that has waited for a healthy leader in vain. */
+/** How long a node counts as stranded, so that reads prefer other nodes. */
 const strandedForMs = 10_000;
 
 export interface NodeHealth {

@@ -17,8 +17,8 @@ import { ageOf } from "./caller.ts";
  */
 export const maxQueuedCalls = 128;
 /**
- * While a node has the most unanswered calls, one more may pass at this interval. Otherwise no response might ever free
- * a place, because those calls may all be lost, or wait for something at the node.
+ * While a node is at its limit of unanswered calls, one more call may pass at this interval. The unanswered calls may
+ * all be lost, or wait for something at the node, so without a new call no response might ever free a place.
  */
 const probeMs = 100;
 const callBytes = 8 * 1024;
@@ -76,13 +76,14 @@ export class CallWindow {
 const maxFirstCalls = 2;
 /** Calls that begin within this time fill one or two bundles. */
 const togetherMs = 5;
-/** For so long after a response, a node gets any number of calls. */
+/** After a response, `FirstCalls` does not limit the calls to that node for this long. */
 const trustedForMs = 3000;
 
 /**
- * A request may make many calls at once. If the leader hangs, they would take all of its six, and its search for the next leader
- * would queue behind them. The platform does not say which request makes a call. So until the node has responded, further
- * calls of the whole isolate wait, outside of the platform's queue.
+ * Limits the calls to a leader that has not responded lately. A request may make many calls at once. If the leader
+ * hangs, they would take all six calls that the request may have open, and its search for the next leader would queue
+ * behind them. The platform does not say which request makes a call. So until the node has responded, further calls of
+ * the whole isolate wait, outside of the platform's queue.
  */
 export class FirstCalls {
   private respondedAtMs = -Infinity;
@@ -111,7 +112,7 @@ export class FirstCalls {
 export class RetrySlots {
   private lastAtMs = 0;
 
-  /** How long the next one waits. */
+  /** Reserves the next slot, and returns how long its request has to wait. */
   nextMs(): number {
     const nowMs = Date.now();
     this.lastAtMs = Math.min(Math.max(this.lastAtMs, nowMs), nowMs + maxOpenRequests * slotMs) + slotMs;

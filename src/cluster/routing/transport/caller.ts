@@ -17,9 +17,12 @@ export interface Caller {
   readonly sharesCalls: boolean;
   /** Whether another request may send its calls in a bundle. A Durable Object's calls would bypass its gates that way. */
   readonly isWorker: boolean;
-  /** A node has a client to itself, and its `CallBudget` may leave that only two calls. So it searches less and bundles more. */
+  /**
+   * Whether the caller is a Raft node that calls another group. A node shares its client with no other caller, and its
+   * `CallBudget` may leave that client only two open calls. So it searches for leaders less, and bundles more calls.
+   */
   readonly isNode: boolean;
-  /** For so long its search for a leader keeps similar callers from starting another one. */
+  /** While this caller searches for a leader, similar callers start no search of their own for this long. */
   readonly searchesAloneMs: number;
 }
 
@@ -63,7 +66,7 @@ const blockedForMs = 6000;
 export class BlockedCallers {
   private latest: readonly { readonly isPresent: () => boolean; readonly atMs: number }[] = [];
 
-  /** Identifies the present request or object, if it is one of them. */
+  /** If the present request or object is a blocked caller, returns the `isPresent` function that identifies it. */
   find(flags: Flags): (() => boolean) | undefined {
     if (!mayBeBlocked(flags)) return undefined;
     return this.latest.find((one) => ageOf(one.atMs) < blockedForMs && one.isPresent())?.isPresent;

@@ -58,8 +58,8 @@ async function callUntil(
     }
     const result = readAnswer(response.status, response.headers, await readBody(response));
     if (share !== undefined) return withShare(result, share);
-    // A short body can travel without a POST (`requestParts`). An object that runs 0.1.0 again refuses that method, so
-    // the call is repeated as a POST.
+    // A short body can be sent with another method than POST (`requestParts`). An object that was rolled back to 0.1.0
+    // refuses such a request, so the call is repeated as a POST.
     if (request.method === "POST" || !isBadRequest(result)) return result;
     return await callUntil(signal, member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
@@ -78,7 +78,7 @@ export interface NodeRequest extends Pick<RequestInit, "method" | "body"> {
   readonly signal: AbortSignal;
   /** Added to the headers of the call. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Missing: the path of the call. */
+  /** Defaults to the path of the call. */
   readonly path?: string;
 }
 

@@ -113,7 +113,9 @@ async function awaitFormerNodes(
  */
 const skippedMs = 60_000;
 
-/** Returns a group whose epoch, generation and numbers are above those of the deleted one. */
+/**
+ * Returns the entry of a new group whose epoch, generation and first log index are above those of the deleted group.
+ */
 function successorOf(
   { epoch: lastEpoch, generation = 0, lastIndex = 0, awaitsRepetition }: DeletedGroup,
   members: readonly MemberSpecification[],

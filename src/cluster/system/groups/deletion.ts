@@ -53,9 +53,9 @@ export async function deleteGroup(
     const entry = await directory.find(target.group);
     if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
     const first = await findNodes(cluster, target);
-    // The entry will name the group's voters only if a majority of them has responded, and no later request corrects
-    // that. In a large group, a healthy voter may have been missed because its call was queued behind calls to hanging
-    // nodes, including those of the directory. So such a group is asked a second time.
+    // The entry will name the group's voters only if a majority of them has responded, and no later request adds them.
+    // In a large group, a healthy voter may have been missed because its call was queued behind calls to hanging nodes,
+    // including nodes of the system group. So a large group is asked a second time.
     const found =
       first.voters === null && first.members.length > fewMembers ? await findAgain(cluster, target, first) : first;
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);

@@ -7,7 +7,8 @@
  * same name.
  *
  * An entry changes only from the state that was read, so two calls never undo each other. A name never leaves the
- * directory, so one node can prove that a group was created. Only the absence of a name needs a majority.
+ * directory, so a stale read at one node can prove that a group was created. Only the absence of a name needs a
+ * linearizable read.
  */
 
 import { groupsNamed, partitionMark } from "../../../client/base/partition-name.ts";
@@ -41,9 +42,12 @@ export interface GroupEntry {
     readonly generation?: number;
     /** See `DeletedGroup`. */
     readonly awaitsRepetition?: true;
-    /** The first nodes and numbers of the group. Present only while the group is created anew after a deletion. */
+    /**
+     * The nodes with which the group begins, its generation, and the time from which its first log index is derived.
+     * Present only while the group is created anew after a deletion.
+     */
     readonly founding?: Founding;
-    /** In place of `founding`, if 0.2.0 has begun that creation. */
+    /** Set instead of `founding` if release 0.2.0 has begun the creation. */
     readonly creating?: true;
   } | null;
   readonly deleted: DeletedGroup | null;
@@ -55,12 +59,15 @@ export interface GroupEntry {
     readonly voters?: readonly string[];
     /** Its voters and learners. Missing if they are unknown, as in entries of 0.2.0. */
     readonly members?: readonly string[];
-    /** The applied index of the node that has named these. Missing: 0. */
+    /** The applied index of the node that has reported `voters` and `members`. Missing: 0. */
     readonly index?: number;
   } | null;
 }
 
-/** The last epoch of a deleted group, and the highest numbers that its nodes reported. 0.2.0 stored no numbers. */
+/**
+ * The last epoch of a deleted group, and the highest generation and log index that its nodes reported. A new group of
+ * the same name begins above them. Release 0.2.0 stored neither the generation nor the index.
+ */
 export interface DeletedGroup {
   readonly epoch: number;
   readonly generation?: number;
@@ -88,7 +95,7 @@ const folders = ["present", "deleted", "unfinished"] as const satisfies readonly
 export class GroupDirectory {
   private readonly store: StoreClient;
 
-  /** @param target if it has a caller, that one must administer its group */
+  /** @param target if it carries the rights of a caller, that caller must be an admin of the target's group */
   constructor(cluster: ClusterClient, target: Target | Pick<Target, "env" | "timeoutMs" | "keepAlive">) {
     const system = systemTargetFor({ group: defaultGroup, ...target }, (access) => {
       requireRole(access, "admin", "administer groups");

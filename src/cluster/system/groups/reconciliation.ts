@@ -25,8 +25,8 @@ export function stageOf({ present, deleted }: Partial<GroupEntry>): number {
  * Advances the directory's entry towards `saved`, and returns the entry that the directory has afterwards. It never
  * returns to an earlier stage, and never marks a group with data as deleted.
  *
- * @param endsRights whether the present tokens and users lose the group if the entry shows a deletion, because they
- * count as older than that
+ * @param endsRights whether the existing tokens and users lose their rights to the group if the entry shows a deletion.
+ * They then count as created before that deletion
  */
 export async function reconcile(
   cluster: ClusterClient,
@@ -41,7 +41,7 @@ export async function reconcile(
     const next = await confirmed(cluster, target, saved);
     if (stageOf(next) <= stageOf(entry)) return entry;
     const formerEpoch = next.deleted?.epoch ?? next.present?.formerEpoch ?? (next.present?.epoch ?? 0) - 1;
-    // This comes first, because a repetition would find nothing to do after the entry has changed.
+    // The rights end before the entry changes, because a repeated call would find nothing to do after that change.
     if (endsRights && formerEpoch >= 0) {
       const hasOnlyLostEntry = stageOf(entry) < 0 && (await readLife(cluster, target)).epoch > formerEpoch;
       await directory.endRights(target.group, formerEpoch, !hasOnlyLostEntry);
@@ -63,13 +63,14 @@ async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEnt
   const present = epoch > savedEpoch ? { epoch } : { epoch: own, ...(formerEpoch !== undefined && { formerEpoch }) };
   const living = { present, deleted: null, unfinished: null };
   const deleted = { present: null, deleted: { ...saved.deleted, epoch: savedEpoch }, unfinished: null };
-  // Such a deletion is of an earlier group than the one on the nodes.
+  // An unfinished deletion is kept here only if it concerns an earlier group than the one on the nodes.
   const unfinished = (saved.unfinished?.epoch ?? epoch) < epoch ? saved.unfinished : null;
   if (2 * epoch >= stageOf(saved)) return { ...living, unfinished };
   if (hasDeleted) return { ...deleted, unfinished: saved.unfinished };
   // The nodes are those of a new deployment, or they don't respond.
   if (stageOf(saved) !== stageOf(deleted)) return living;
-  // A successor can't be taken back, so a group that does not respond must not count as one.
+  // If the nodes have writes, they run a successor: a new group under the deleted name. Recording a successor can't be
+  // undone, so a group that does not respond must not count as a successor.
   if (await isWritten(cluster, target)) return living;
   // The nodes must be told of the deletion. Otherwise they would accept writes that no trigger backs up, and that a new
   // group of this name erases.

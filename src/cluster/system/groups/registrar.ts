@@ -17,7 +17,10 @@ import { GroupDirectory } from "./directory.ts";
 
 /** Limits the memory of an isolate that serves many groups. The oldest is removed first, and registered again when used. */
 const maxGroups = 10_000;
-/** After this time the platform has ended an attempt with its request, if it has not ended by itself. */
+/**
+ * How long after an attempt to register a group the next attempt is due. By then the attempt has finished, or the
+ * platform has ended it together with its request.
+ */
 const attemptMs = 30_000;
 const timeoutMs = 10_000;
 /** The most groups of one attempt, which is one transaction. */

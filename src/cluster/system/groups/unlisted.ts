@@ -43,7 +43,7 @@ export async function eraseUnlisted(cluster: ClusterClient, target: Target): Pro
   );
   const hasJoined = nodes.some((id) => !target.members.some((member) => member.id === id));
   const alone = statuses.filter(isOnlyVoter).map(({ id }) => id);
-  // The record names former nodes, so it is deleted last.
+  // The record of members, an object beside the nodes, is needed to find former nodes. So it is deleted last.
   for (const ids of [alone, nodes.filter((id) => !alone.includes(id)), [memberRecord.node]]) {
     const missed = await eraseNodes(cluster, target, ids, epoch);
     if (missed.length === 0) continue;
@@ -99,7 +99,10 @@ function briefly(target: Target): Target {
   return { ...target, timeoutMs: Math.min(target.timeoutMs, silenceMs) };
 }
 
-/** Returns the epoch of the last deletion, when no majority of that object is left. Null if it was not deleted. */
+/**
+ * Continues the last deletion until no majority of the deleted group is left, and returns the epoch of that deletion.
+ * Returns null if the group was not deleted.
+ */
 async function settleDeletion(cluster: ClusterClient, target: Target): Promise<number | null> {
   const founders = target.members.map(({ id }) => id);
   const recorded = await readRecord(cluster, briefly(target));
@@ -108,7 +111,7 @@ async function settleDeletion(cluster: ClusterClient, target: Target): Promise<n
   if (deletedEpochs.length === 0) return null;
   const epoch = Math.max(...deletedEpochs);
   const living = Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId)));
-  // The next object has begun. Its creation is repeated only while it may lack a leader.
+  // A new group of this name already runs. Its creation is repeated only while it may have no leader yet.
   if (living > epoch) return living === epoch + 1 && !statuses.some(({ role }) => role === "leader") ? epoch : null;
   const missed = await eraseNodes(cluster, briefly(target), nodes, epoch);
   if (recorded !== null && missed.length <= 1) return epoch;
@@ -117,7 +120,10 @@ async function settleDeletion(cluster: ClusterClient, target: Target): Promise<n
   throw new ApiError("node_unreachable", message, { ambiguous: false });
 }
 
-/** All callers derive the same group from the deleted one, so they need no agreement. Returns whether the group was deleted. */
+/**
+ * Creates the group again if it was deleted, and returns whether it was. Concurrent callers need no agreement, because
+ * they all derive the same new group from the deleted one.
+ */
 export async function createUnlisted(cluster: ClusterClient, target: Target): Promise<boolean> {
   const deletedEpoch = await settleDeletion(cluster, target);
   if (deletedEpoch === null) return false;

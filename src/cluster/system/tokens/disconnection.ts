@@ -35,14 +35,15 @@ export async function disconnectToken(
   id: string,
   groups: readonly string[],
 ): Promise<readonly string[]> {
-  // Until then an isolate may open a connection by the former record.
+  // Until this pause has passed, an isolate may still authorize a new connection with its cached copy of the former
+  // record.
   await pause(openingAgeMs + travelMs);
   const deadline = new Deadline(timeoutMs);
   const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
   const waiting: string[] = [];
   let after: string | null = null;
   do {
-    // A call to any other group would create it.
+    // Only groups in the directory are called, because a call to any other name would create a group.
     const page: GroupPage = await directory.page("present", after, pageGroups);
     waiting.push(...page.groups.filter((group) => hasGroup({ groups }, group)));
     after = page.next;
@@ -70,7 +71,8 @@ export async function disconnectToken(
 async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
   // The statuses name the present members.
   const asked = await cluster.callAll(target, internalPath.status, maxNodeMs).catch(ignoring("overloaded"));
-  // A crowd of the token's own requests must not keep its streams open.
+  // If the status calls were refused as `overloaded`, the known members are called anyway. Otherwise the token's holder
+  // could keep its streams open by sending many requests.
   const nodes = (asked?.map(({ member }) => member) ?? cluster.members(target)).map((member) => member.id);
   const missed = await tellNodes(cluster, target, nodes, internalPath.disconnect, id);
   return asked === undefined ? [target.group] : missed.map((node) => `${target.group}/${node}`);

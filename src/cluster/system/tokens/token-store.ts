@@ -41,12 +41,12 @@ const nothing = new Uint8Array(0);
 /** One of the secrets of a token. Several are valid while it is rotated. */
 export interface StoredSecret {
   readonly sha256: string;
-  /** In milliseconds since 1970. Null for as long as the token. */
+  /** When the secret expires, in milliseconds since 1970. Null if it is valid for as long as the token is. */
   readonly untilMs: number | null;
 }
 
 export interface TokenRecord {
-  /** The author of its writes. */
+  /** The token's name, which is recorded as the author of its writes. */
   readonly name: string;
   readonly role: Role;
   readonly groups: readonly string[];
@@ -61,7 +61,7 @@ export interface TokenRecord {
   readonly expiresAtMs: number | null;
   readonly quotas: Quotas;
   readonly createdAtMs: number;
-  /** The name of the admin that created it. Missing for `API_TOKEN`, and if 0.2.0 did. */
+  /** The name of the admin that created the token. Missing if it was created with `API_TOKEN`, or by release 0.2.0. */
   readonly createdBy?: string;
   /** The newest first. */
   readonly secrets: readonly StoredSecret[];

@@ -4,7 +4,9 @@ import { decodeBase64Url, encodeBase64Url } from "../../../bytes/base64.ts";
 import { encodeHex } from "../../../bytes/digest.ts";
 import { digestOf, matchesSecret } from "../../access/secret.ts";
 
-/** Of the secret that follows from a password, only a digest is stored. */
+/**
+ * A password as it is stored. PBKDF2 derives a secret from the password, and only the SHA-256 of that secret is kept.
+ */
 export interface StoredPassword {
   /** In hexadecimal digits. */
   readonly salt: string;
@@ -41,7 +43,10 @@ export async function hashPassword(password: string): Promise<StoredPassword> {
   return { ...cost, sha256: await digestOf(await secretOf(password, cost)) };
 }
 
-/** Takes as long for a user without a password. Returns the secret of the user's token, or undefined. */
+/**
+ * Returns the secret of the user's token if the password is correct, and otherwise undefined. The check takes the same
+ * time if the user has no password.
+ */
 export async function checkPassword(password: string, stored: StoredPassword | null): Promise<string | undefined> {
   const secret = await secretOf(password, stored ?? { salt: "", iterations: presentIterations });
   return stored !== null && matchesSecret(await digestOf(secret), stored.sha256) ? secret : undefined;

@@ -1,8 +1,9 @@
 /**
  * The users and roles that a group has for etcd's API, as the system group stores them.
  *
- * They are one record, so that a change of several is atomic. A user's token is the slow hash of its password, and the
- * record has only a digest of that. So a token needs no record of its own, and ends with the password.
+ * All users and roles of a group are one record, so that a change of several of them is atomic. A user's token is the
+ * slow hash of its password, and the record has only a digest of that hash. So a token needs no record of its own, and
+ * becomes invalid when the password changes.
  */
 
 import { type Access, noQuotas } from "../../access/access.ts";
@@ -11,7 +12,7 @@ import { endOfKeys, type KeyRange, type KeyText, successor } from "../../../kv/k
 import { isObject, parseJson } from "../../../protocol/json.ts";
 import type { StoredPassword } from "./password.ts";
 
-/** May do everything in its group. */
+/** A user with this role may do everything in its group. */
 export const rootRole = "root";
 
 export interface User {
@@ -20,7 +21,7 @@ export interface User {
   readonly roles: readonly string[];
   /** Null for a user that can't authenticate. */
   readonly password: StoredPassword | null;
-  /** The name of the admin that added it. Missing if 0.2.0 did. */
+  /** The name of the admin that added the user. Missing if release 0.2.0 added it. */
   readonly createdBy?: string;
 }
 
@@ -40,7 +41,10 @@ export interface UserRole {
 export interface GroupUsers {
   /** Whether users can authenticate. */
   readonly enabled: boolean;
-  /** Drawn anew whenever the users are disabled, which ends their tokens for good. Missing before the first time. */
+  /**
+   * A random value on which the users' tokens depend. It is replaced whenever the users are disabled, which invalidates
+   * their tokens permanently. Missing if they were never disabled.
+   */
   readonly tokenSalt?: string;
   /** Grows with each change. */
   readonly revision: number;
@@ -49,7 +53,10 @@ export interface GroupUsers {
   readonly roles: readonly UserRole[];
 }
 
-/** The record is read for each isolate that a user of the group calls, and remembered there. */
+/**
+ * The size limit of a group's record. Each isolate that a user of the group calls reads the whole record, and caches
+ * it.
+ */
 export const maxUsersBytes = 128 * 1024;
 
 export const noUsers: GroupUsers = { enabled: false, revision: 0, users: [], roles: [] };

@@ -26,11 +26,14 @@ const refusalAgeMs = 1000;
 /** The most memory for the cached rights of recent callers. An open request counts the rights that it uses itself. */
 const maxRightsBytes = 4 * 1024 * 1024;
 
-/** With the epoch of their group. */
+/** The users and roles of a group, with its epoch: the number that tells it from deleted groups of the same name. */
 type FoundUsers = GroupUsers & { readonly epoch: number };
 
 export class UserDirectory extends RecordCache<FoundUsers> {
-  /** Roles can have a thousand ranges, which the requests of all users with the same roles share. */
+  /**
+   * The cached rights, by record and list of roles. Roles can have a thousand key ranges, so the requests of all users
+   * with the same roles share one copy.
+   */
   private rights = { bytes: 0, byRecord: new WeakMap<GroupUsers, Map<string, KeyRights>>() };
 
   protected override async readRecord(system: Target, group: string): Promise<FoundUsers | undefined> {

@@ -44,8 +44,8 @@ export async function pageOfUsers(
 /** A record is in memory this many times while it changes: as bytes and parsed, before and after, and as a command. */
 const editCopies = 8;
 /**
- * The least memory that a change reserves. Of the changes that compete for a record, only one succeeds in each round.
- * So the budget must limit how many run at a time, even if they are small.
+ * The least memory that a change reserves. Of the changes that compete for a record, only one succeeds and the others
+ * must retry. This minimum lets the isolate's memory budget limit how many run at a time, even if they are small.
  */
 const minEditBytes = 256 * 1024;
 const maxEditMs = 30_000;
