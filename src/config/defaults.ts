@@ -23,7 +23,10 @@ export const presets = {
   world: { regions: ["enam", "weur", "wnam", "eeur", "apac"] },
 } as const satisfies Record<string, Layout>;
 
-/** The layouts that keep all nodes within a jurisdiction. Each has only two regions, so one region holds a majority. */
+/**
+ * The layouts that keep all nodes within a jurisdiction. Each has only two regions, so one of them has a majority of
+ * the voters.
+ */
 export const jurisdictions = {
   eu: { regions: ["weur", "eeur", "weur"], jurisdiction: "eu" },
   us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },

@@ -25,7 +25,10 @@ export interface StoreOptions {
   readonly format: Format;
   /** The region of each node of a new group. Default: those of the jurisdiction, or `weur`, `enam` and `eeur`. */
   readonly regions?: readonly Region[];
-  /** Keeps all nodes inside it. It is part of their identity, so never change it for a store that has data. */
+  /**
+   * The jurisdiction in which all nodes must run. It is part of their identity, so never change it for a store that has
+   * data.
+   */
   readonly jurisdiction?: keyof typeof jurisdictions;
   /** Leaves out the limits that need Workers Paid, and fits the store into the storage of the Free plan. */
   readonly free?: boolean;
@@ -40,7 +43,8 @@ interface Worker {
   env?: Record<string, { type: string } | false | null | undefined>;
   exports?: object;
   cache?: { enabled: boolean; [other: string]: unknown };
-  // Without these, the compiler would infer readonly lists, which `defineConfig` refuses.
+  // The following fields are listed only for their types. Without them, the compiler would infer readonly lists, which
+  // `defineConfig` refuses.
   assets?: { runWorkerFirst?: string[] | boolean; [other: string]: unknown };
   domains?: unknown[];
   triggers?: unknown[];
@@ -102,7 +106,9 @@ export function withStore<const Own extends Worker>(
   };
 }
 
-/** The Worker's own setting for this entrypoint takes precedence. */
+/**
+ * Disables Workers Cache for the entrypoint `Raft`, unless the Worker has its own cache setting for that entrypoint.
+ */
 function uncachedRaft({ cache, exports }: Worker): object {
   const { Raft: own } = { ...exports } as { Raft?: { cache?: object } };
   return cache?.enabled === true && own?.cache === undefined ? { Raft: uncachedEntrypoint } : {};
@@ -121,7 +127,10 @@ function nodeBinding({ name, compatibilityFlags = [] }: Worker, { isPreview }: C
   return { type: "durable-object", worker: name, exportName: "KeyValueNode" };
 }
 
-/** `cf` runs a configuration without checking its types. */
+/**
+ * Validates the options and returns their layout. The check is needed because `cf` runs a configuration without
+ * checking its types.
+ */
 function layoutOf(options: StoreOptions): Layout {
   const { format, jurisdiction, regions, free: _, ...others } = { ...options };
   const [unknown] = Object.keys(others);
