@@ -88,7 +88,7 @@ function skip(event: Event): void {
 }
 
 interface SignInOptions {
-  /** The error that the last token got. Undefined before the first one. */
+  /** The error with which the last token was refused. Undefined if no token has been tried yet. */
   readonly error: unknown;
   readonly signIn: (token: string) => void;
 }

@@ -23,7 +23,10 @@ export function Problem({
 interface ButtonOptions {
   readonly children: ComponentChildren;
   readonly onClick: () => unknown;
-  /** `risky` opens a dialog whose button is `danger`. */
+  /**
+   * The button's style. Use `risky` for a button that opens a dialog, and `danger` for the dialog's button that
+   * confirms the action.
+   */
   readonly kind?: "plain" | "main" | "risky" | "danger";
   readonly disabled?: boolean;
   /** The target of the action for screen readers, if the label does not name it. */
@@ -48,10 +51,10 @@ export function Button({ children, onClick, kind = "plain", disabled = false, of
 interface ConfirmOptions {
   readonly title: string;
   readonly children: ComponentChildren;
-  /** The word on the button that does it. Without one, the dialog only shows something. */
+  /** The label of the button that confirms the action. Without it, the dialog only shows information. */
   readonly action?: string;
   readonly kind?: "main" | "danger";
-  /** Throws an error to show. The dialog closes when it returns. */
+  /** Performs the action. If it throws, the dialog shows the error. Otherwise the dialog closes. */
   readonly perform?: () => Promise<unknown>;
   readonly close: () => void;
 }
@@ -69,7 +72,7 @@ export function Dialog({ title, children, action, kind = "main", perform, close 
     return () => {
       // The element's `close` event fires later, when another dialog may be open. It must not close that one.
       isGone.current = true;
-      // While it is open, nothing else can have the focus.
+      // The dialog is closed first, because no element outside it can get the focus while it is open.
       element?.close();
       if (opener instanceof HTMLElement) opener.focus();
     };

@@ -5,7 +5,10 @@ import { allRights, type Rights } from "./rights.ts";
 
 const storedToken = "durable-raft-token";
 
-/** The page is at the root of the API, which may be mounted below a path, or in the folder of its script. */
+/**
+ * Returns the URL of the API, which may be mounted below a path. The page is served either at that URL, or from the
+ * folder of its script, one level below.
+ */
 export function storeUrl(): string {
   const isBesideScript = new URL(".", location.href).href === new URL(".", import.meta.url).href;
   const { origin, pathname } = isBesideScript ? new URL("..", import.meta.url) : location;
@@ -31,7 +34,10 @@ export class Session {
     this.admin = new RaftAdmin(this.client);
   }
 
-  /** Checks the token. A Worker without a store keeps no tokens, so there only an admin gets in. */
+  /**
+   * Checks the token, and returns its rights. A Worker without a store keeps no tokens, so only an admin can sign in
+   * there.
+   */
   async enter(): Promise<{ readonly rights: Rights; readonly hasStore: boolean }> {
     try {
       return { rights: await this.admin.whoAmI(), hasStore: true };

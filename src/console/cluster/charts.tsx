@@ -15,7 +15,7 @@ interface ChartOptions {
   readonly title: string;
   /** At most two. */
   readonly lines: readonly Line[];
-  /** Follows each figure. */
+  /** The unit that is shown after each figure in the caption. */
   readonly unit?: string;
   readonly times: readonly number[];
   /** Formats the figure of a line for the caption. */

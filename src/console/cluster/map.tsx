@@ -20,7 +20,7 @@ const north = 76 + degrees / 2;
 
 const dots = pathOfLand();
 
-/** One path: more than a thousand elements would make the page slow. */
+/** Draws all dots of land as one SVG path, because more than a thousand elements would make the page slow. */
 function pathOfLand(): string {
   let path = "";
   for (const [row, code] of land.entries()) {
@@ -72,7 +72,7 @@ function place(nodes: readonly NodeState[]): Placed[] {
   return placed;
 }
 
-/** Nothing for a group without placement. The table beside it says the same in words. */
+/** Renders nothing if no node has a known region. The table beside the map gives the same information in words. */
 export function RegionMap({
   nodes,
   leader,

@@ -27,7 +27,9 @@ export function nextNodeName(nodes: readonly { readonly id: string }[], region =
   return region === "" ? `n${last + 1}` : `n${last + 1}-${region}`;
 }
 
-/** Returns a warning if the new voter would fail with the region of another one. */
+/**
+ * Returns a warning if the new voter would be in the same region as another voter, so that one outage would stop both.
+ */
 export function regionWarning(
   nodes: readonly Pick<NodeState, "id" | "member" | "location_hint">[],
   { old, region }: Replacement,

@@ -77,7 +77,10 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   );
 }
 
-/** Its age changes with each poll, so screen readers must not announce it. */
+/**
+ * Describes the last change of leader. The text includes the age of that change, which differs at each poll, so screen
+ * readers must not announce it.
+ */
 function LeaderChange({ state: { leader_change: change } }: { readonly state: GroupState }): VNode | null {
   return change === undefined ? null : (
     <p class="muted" aria-live="off">

@@ -38,9 +38,9 @@ interface FolderOptions {
   readonly selected: string | null;
   readonly link: Link;
   readonly changed: () => void;
-  /** Gets the folder as it was before its deletion. */
+  /** Called after the folder was deleted, with its prefix and a revision from before the deletion. */
   readonly deleted: (folder: PastFolder) => void;
-  /** Receives a summary of the restored keys. */
+  /** Called after keys of an earlier revision were put back, with a summary for the user. */
   readonly returned: (outcome: string) => void;
 }
 
@@ -62,7 +62,7 @@ export function Folder(options: FolderOptions): VNode | null {
   );
 }
 
-/** Loads a folder, and loads as many pages again when it changes. */
+/** Loads the keys of a folder. When a key changes, it reloads all pages that the user has opened. */
 function Keys(options: FolderOptions): VNode | null {
   const { session, prefix, revision, reverse } = options;
   const pages = useRef(1);

@@ -1,4 +1,4 @@
-/** Shows the value of a key by its type, and its facts. */
+/** Shows the value of a key according to its type, and its properties, such as size, revision and TTL. */
 
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";

@@ -52,8 +52,8 @@ export function findJsonSyntaxError(text: string): JsonSyntaxError | null {
 }
 
 /**
- * Returns what may follow a part, or null if the part is invalid here. Updates `closers`, the closing brackets that are
- * due.
+ * Returns what may follow the part `one`, or null if that part is invalid here. Updates `closers`, the stack of closing
+ * brackets that are still expected.
  */
 function advance(expected: Expected, one: string, before: string, closers: string[]): Expected | null {
   const closer = closers.at(-1);

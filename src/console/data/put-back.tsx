@@ -55,7 +55,7 @@ export function PutBackDialog(options: Options & { readonly close: () => void })
   );
 }
 
-/** Follows the deletion of a folder. */
+/** The notice that is shown after a folder was deleted, with a button that puts its keys back. */
 export function UndoNotice(options: Options): VNode | null {
   const [count, setCount] = useState<number | null>(null);
   const [problem, setProblem] = useState<unknown>();

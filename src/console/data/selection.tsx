@@ -15,9 +15,9 @@ interface Options {
   /** The beginning that all names share. */
   readonly prefix: string;
   readonly items: readonly Item[];
-  /** 0 for the present one. */
+  /** The revision that the list shows, or 0 for the present. */
   readonly revision: number;
-  /** The open key. */
+  /** The name of the key that is open beside the list. */
   readonly current: string | null;
   readonly linkOf: (name: string) => string;
   readonly isEditable: boolean;

@@ -40,7 +40,7 @@ const pageItems = 200;
 
 export interface Listing {
   readonly prefix: string;
-  /** 0 or missing for the present one. */
+  /** The revision to list. 0 or missing for the present. */
   readonly revision?: number;
   /** Begins with the last key. */
   readonly reverse?: boolean;
@@ -93,7 +93,7 @@ export interface Matches {
   /** The number of keys that were compared. */
   readonly searched: number;
   readonly cursor: string | null;
-  /** 0 for the present one. */
+  /** The revision that is searched, or 0 for the present. */
   readonly revision: number;
 }
 

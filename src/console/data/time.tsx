@@ -36,7 +36,8 @@ function Slider({ session, prefix, revision, choose, close }: Options & { readon
   const range = useLoaded(() => readRange(session, prefix), session.group);
   const [moved, setMoved] = useState<number | null>(null);
   const at = revision === 0 ? (range.value?.last ?? 0) : revision;
-  // A token with prefixes does not see the change of each revision.
+  // The time of a revision is read from its change. A token that is limited to prefixes does not see every change, so
+  // it gets no time.
   const isDated = at > 1 && session.rights.prefixes.length === 0;
   const time = useLoaded(async () => (isDated ? await readTimeOf(session, at) : null), String(at)).value;
   if (range.value === undefined) return <Problem error={range.error} retry={range.reload} />;
@@ -66,7 +67,10 @@ function Slider({ session, prefix, revision, choose, close }: Options & { readon
   );
 }
 
-/** The revisions that can be read. The store names the first one when it is asked for an earlier one. */
+/**
+ * Returns the range of revisions that can be read. To find the first, it asks for revision 1. If that was compacted,
+ * the store's error names the oldest revision that is left.
+ */
 async function readRange(session: Session, prefix: string): Promise<{ readonly first: number; readonly last: number }> {
   const one = { prefix, limit: 1, keysOnly: true, ...session.reads };
   const { revision: last } = await session.client.list(one);

@@ -87,7 +87,9 @@ export function Scene({ state, faults = {}, messages }: SceneOptions): VNode | n
   );
 }
 
-/** Has at least the room of three nodes, so that a single node is not drawn larger. */
+/**
+ * Returns the SVG's `viewBox`. It is at least as large as for three nodes, so that a single node is not drawn larger.
+ */
 function boxAround(points: readonly Point[]): string {
   const margin = nodeRadius + 4;
   const all = [...points, pointOf(0, 3), pointOf(1, 3), pointOf(2, 3)];

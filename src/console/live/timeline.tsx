@@ -28,7 +28,7 @@ function lengthOf({ fromMs, toMs }: Gap): number {
   return toMs - fromMs;
 }
 
-/** The times without an acknowledged write. The last one may go on. */
+/** Returns the unusually long periods without an acknowledged write. The last period may not have ended yet. */
 function gapsIn({ writes }: Writer, nowMs: number): Gap[] {
   const acknowledged = writes.filter(({ tookMs }) => tookMs !== null);
   const all = acknowledged.map(({ atMs, idleMs }, at) => ({

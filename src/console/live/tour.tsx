@@ -1,4 +1,4 @@
-/** Two minutes of explanation: each step ends when the user has done it, or with a button. */
+/** A guided tour of the live view, in which each step ends when the user has done what it asks, or presses a button. */
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
@@ -10,7 +10,7 @@ import type { Fault } from "./stage.ts";
 interface TourOptions {
   readonly state: GroupState;
   readonly faults: Readonly<Record<string, Fault>>;
-  /** The longest gap since the last fault. */
+  /** The longest time without an acknowledged write since the user caused the last fault. */
   readonly gapMs: number;
   readonly close: () => void;
 }
@@ -18,7 +18,7 @@ interface TourOptions {
 export function Tour({ state, faults, gapMs, close }: TourOptions): VNode | null {
   const [step, setStep] = useState(0);
   const [stopped, setStopped] = useState<string | null>(null);
-  /** The leader that was to be stopped. */
+  /** The leader that the tour has asked the user to stop. */
   const [first, setFirst] = useState<string | null>(null);
   const leader = state.leader ?? "the leader";
   const someoneStopped = Object.entries(faults).find(([, fault]) => fault === "stopped")?.[0];

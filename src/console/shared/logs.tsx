@@ -25,7 +25,7 @@ export interface LogRow {
 
 interface LogsOptions {
   readonly rows: readonly LogRow[];
-  /** How many indexes are shown. They end with that of the longest log. */
+  /** How many indexes are shown. If the longest log has more, the columns end at its last index. */
   readonly columns: number;
   readonly caption?: string;
   /** Adds columns for the `progress` of the rows. */
@@ -35,7 +35,10 @@ interface LogsOptions {
 const usualCaption =
   "Each entry shows its term. A solid entry is committed as far as that node knows, and the bar is its commit index.";
 
-/** Figure 7 of the Raft paper has eight terms. */
+/**
+ * The number of colours for terms, after which they repeat. It is enough for figure 7 of the Raft paper, which has
+ * eight terms.
+ */
 const termColours = 8;
 
 /** The class that gives an element the colour of a term, as `--term`. */
