@@ -35,8 +35,8 @@ export interface Subject {
   /** Its classes of Durable Objects, by binding. */
   readonly classes: Readonly<Record<string, { readonly prototype: unknown } | undefined>>;
   /**
-   * Whether it is this package's own Worker, and not a user's. Each emulated isolate can then have an instance of its
-   * own.
+   * Whether the Worker is this package's own, and not a user's. Each emulated isolate can then have its own instance of
+   * the Worker.
    */
   readonly isShipped?: boolean;
   /** Its cron triggers. */

@@ -26,7 +26,10 @@ type Namespaces = ReadonlyMap<string, DurableObjectNamespace>;
 const timeoutMs = 20_000;
 const pollMs = 2;
 
-/** Returns the time until the next timer of a replicated object, or null if there is none. */
+/**
+ * Moves the time forward by `byMs`. Returns the time until the next timer of a replicated object, or null if there is
+ * none.
+ */
 export async function jump(namespaces: Namespaces, byMs: number): Promise<number | null> {
   if (byMs > 0) {
     for (const [{ nodes }, { timeMs }] of await settleAll(namespaces)) {
@@ -49,7 +52,10 @@ function isStore({ binding }: Group): boolean {
   return binding === "RAFT_NODE";
 }
 
-/** The store comes first, so that an alarm finds its keys expired. */
+/**
+ * Waits until all groups have settled, and returns the reports of their leaders. The store's groups come first, so that
+ * the alarm of a replicated object finds the store's keys already expired.
+ */
 async function settleAll(namespaces: Namespaces): Promise<ReadonlyMap<Group, TimeReport>> {
   const reports = new Map<Group, TimeReport>();
   for (const [binding, namespace] of namespaces) {

@@ -17,7 +17,7 @@ import { clockState, convertAlarms } from "./wall-clock.ts";
 
 /** A node runs its due timers for a call to this address, and returns a `TimeReport`, or null if it is not a member. */
 export const reportAddress = "https://live.internal/time";
-/** The same, and the node starts an election if its group is idle. */
+/** Like `reportAddress`, but the node also starts an election if its group is idle. */
 export const wakeAddress = `${reportAddress}?wake`;
 
 export interface TimeReport {

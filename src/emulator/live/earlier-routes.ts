@@ -20,7 +20,8 @@ const exactRequests = [
   /^(?:GET|POST) test-clock$/,
   /^(?:PUT|POST) plain$/,
   /^GET mount$/,
-  // An application's own page could be /live/leader/ada or /live/messages/lobby. So these must show that they mean a group.
+  // An application's own page could be /live/leader/ada or /live/messages/lobby. So the next two patterns match only a
+  // request that clearly means a group: one with the name `default` or, for `leader`, with the parameter `binding`.
   /^GET leader\/(?:default|[^/?]+\?binding=\w+)$/,
   /^GET messages\/default(?:\?after=\d+)?$/,
 ];
@@ -65,7 +66,7 @@ export async function storeFirst(
   return own.status === 404 ? response : own;
 }
 
-/** The manual of 0.5.0 named these routes. */
+/** The routes below `/live/` that the manual of 0.5.0 documented. */
 const documented: ReadonlySet<string> = new Set(["cron", "network", "store"]);
 
 /**

@@ -9,7 +9,7 @@
 import { BoundedMap } from "../../support/bounded-map.ts";
 
 export interface SeenMessage {
-  /** Counts all messages. */
+  /** The sequence number of the message, counted across all groups. */
   readonly number: number;
   readonly from: string;
   readonly to: string;
@@ -49,9 +49,9 @@ class Stage {
    * application does, but must not count for `usedObjects`.
    */
   leaderSearches = 0;
-  /** By their ids, the objects that the application has used since a test last asked. */
+  /** The objects that the application has used since a test last fetched this list, by object id. */
   readonly usedObjects = new BoundedMap<string, { readonly group: string; readonly node: string }>(maxUsedObjects);
-  /** Returns the faults of the network, if the cluster runs under its rules. */
+  /** Returns the faults of the emulated Cloudflare network, or undefined if the cluster does not run on it. */
   networkFaults: () => unknown = () => undefined;
 
   get isWatched(): boolean {
@@ -80,7 +80,9 @@ class Stage {
     else this.faults.set(object, fault);
   }
 
-  /** Only the first hint counts, because an object never moves. */
+  /**
+   * Records the region of an object from its location hint. Only the first hint counts, because an object never moves.
+   */
   locate(objectOrNode: string, region: string | undefined): void {
     if (region !== undefined && !this.regions.has(objectOrNode)) this.regions.set(objectOrNode, region);
   }
@@ -112,7 +114,7 @@ class Stage {
     if (this.messages.length > keptMessages) this.messages.shift();
   }
 
-  /** The messages after a number. */
+  /** Returns the messages after this sequence number, and notes that the live page is open. */
   after(number: number): readonly SeenMessage[] {
     this.watchedUntilMs = Date.now() + watchMs;
     return this.messages.filter((message) => message.number > number);

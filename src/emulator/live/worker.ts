@@ -90,7 +90,10 @@ export function liveWorker(subject: Subject): Handlers<LiveEnv> {
   };
 }
 
-/** Returns the path of the routes and the segments below it. A mounted console calls them below its own path. */
+/**
+ * Returns the base path of the cluster's routes that the request uses, followed by the segments below it. Returns
+ * undefined for other requests. A console that is mounted below a path calls the routes below that path.
+ */
 function controlPathOf(request: Request): readonly string[] | undefined {
   const { pathname } = new URL(request.url);
   for (const mount of [...mountedPaths, ""]) {
@@ -100,7 +103,10 @@ function controlPathOf(request: Request): readonly string[] | undefined {
   return undefined;
 }
 
-/** The environment of the class that `?binding=` names, by default that of the first one. */
+/**
+ * Returns the environment for calls to the groups of the binding that `?binding=` names. The default is the first
+ * binding of nodes.
+ */
 function groupEnvironmentOf({ request, env, subject }: Call): Env {
   const bindings = nodeBindings(subject);
   const binding = new URL(request.url).searchParams.get("binding") ?? bindings[0];

@@ -34,7 +34,10 @@ export interface Context {
 
 export const contexts = new AsyncLocalStorage<Context>();
 
-/** The calls of one context that wait for their headers. */
+/**
+ * Limits the open calls of one context, and queues further ones. A call takes a slot until the headers of its response
+ * arrive.
+ */
 export class CallSlots {
   private taken = 0;
   private readonly queue: (() => void)[] = [];

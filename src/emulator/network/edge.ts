@@ -23,7 +23,7 @@ import { homeRegion, type Site, world } from "./world.ts";
 
 /** The region in which a request enters. */
 const regionHeader = "x-network-region";
-/** Requests with the same name here share an isolate. Without it, chance selects one. */
+/** Requests with the same value in this header share an isolate. A request without it gets a random isolate. */
 const isolateHeader = "x-network-isolate";
 
 /**
@@ -35,8 +35,8 @@ interface Isolate {
   readonly env: Env;
   readonly region: Region;
   /**
-   * A project's modules create their `ClusterClient`s once. This map has the isolate's own replacement for each of
-   * those.
+   * A project's modules are loaded once, so all isolates would share their `ClusterClient`s. This maps each such client
+   * to the isolate's own replacement.
    */
   readonly clients: WeakMap<ClusterClient, ClusterClient>;
   readonly endsAtMs: number;
@@ -95,7 +95,7 @@ function inLatestIsolate(entrypoint: object, call: (self: object) => unknown): u
   return contexts.run(new RequestContext(latest), call, Object.assign(entrypoint, { env: latest.env }));
 }
 
-/** @param own serves in place of the shipped Worker */
+/** @param own a project's Worker, which serves the request instead of this package's Worker */
 export async function serveAtEdge(
   given: Request,
   env: Env,

@@ -14,8 +14,8 @@ interface Timer {
   readonly dueMs: number;
   readonly work: () => void;
   /**
-   * The length of the chain of timers that has led to this one, in which each was set by the previous one for a real
-   * time that had already passed. Such a chain keeps the clock behind.
+   * How many timers in a row, up to this one, were each set by the previous timer for a real time that had already
+   * passed. Such a chain keeps the clock behind real time.
    */
   readonly chain: number;
 }

@@ -25,7 +25,7 @@ export class Route {
   private sentBytes = 0;
   private lastArrivalMs = 0;
 
-  /** @param exposed the ends that suffer the faults of their regions */
+  /** @param exposed the ends of the call that are affected by the faults of their regions */
   constructor(from: Site, to: Site, exposed: readonly Site[]) {
     this.from = from;
     this.to = to;
@@ -110,7 +110,8 @@ const maxHeapLength = 16 * 1024;
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 function relay(from: WebSocket, to: WebSocket, route: Route): void {
-  // These messages share the heap of the Worker, so they wait without promises of their own.
+  // The delayed messages use the same heap as the emulated Worker. To save memory, they wait in one queue instead of
+  // each having its own promises.
   const queue: { readonly arrivalMs: number; readonly deliver: () => void }[] = [];
   const drain = async (): Promise<void> => {
     for (let [next] = queue; next !== undefined; [next] = queue) {

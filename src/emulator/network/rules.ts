@@ -26,9 +26,15 @@ const measured = <const Value>(value: Value): Rule<Value> => ({ value, basis: "m
 const assumed = <const Value>(value: Value): Rule<Value> => ({ value, basis: "assumed" });
 
 export const limits = {
-  /** Calls that may wait for their headers at once. Further ones queue. Calls to objects count (measured). */
+  /**
+   * How many calls may wait for their response headers at once. Further calls are queued. Calls to Durable Objects
+   * count towards this limit too (measured).
+   */
   callsAtOnce: documented(6),
-  /** Requests in a chain. The calls of an object count from its newest unfinished request. */
+  /**
+   * The longest chain of requests in which each has caused the next. A call that an object makes continues the chain of
+   * the object's newest unfinished request.
+   */
   depth: documented(16),
   /** An alarm begins a new chain. */
   depthOfAlarm: assumed(1),
@@ -39,7 +45,10 @@ export const limits = {
   isolateBytes: documented(128 * 1024 * 1024),
   /** The least time between two writes of one key of R2. */
   r2WriteIntervalMs: documented(1000),
-  /** A list of R2 may return fewer keys than requested (documented). This many make every caller follow the cursor. */
+  /**
+   * A list of R2 may return fewer keys than requested (documented). The emulated pages are this small so that callers
+   * have to follow the cursor.
+   */
   r2PageKeys: assumed(20),
 };
 
@@ -85,7 +94,10 @@ export function isRegion(text: unknown): text is Region {
 export const distances = {
   /** Between objects, by the names of both regions in alphabetical order. */
   roundTripsMs: measured<Readonly<Record<string, number>>>({ "enam weur": 110, "apac enam": 258 }),
-  /** All other round trips follow the straight line through these two measurements. */
+  /**
+   * Any other round trip is computed from the distance, by the straight line through the two measurements in
+   * `roundTripsMs`.
+   */
   line: assumed({ baseMs: 4, msPerKm: 0.0175 }),
   /** Most round trips take up to this many times the shortest: 110 to 135 ms. */
   spread: measured(1.23),

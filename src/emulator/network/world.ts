@@ -51,7 +51,7 @@ export type Counts = ReturnType<typeof noCounts>;
 /** Where a request enters, unless it names a region. */
 export const homeRegion: Region = "weur";
 
-/** All objects of a local cluster run in one isolate, so they share it. */
+/** All objects of a local cluster run in one isolate, so they can share one instance of this class. */
 class World {
   faults: Faults = { regions: {}, refusal: null };
   counts = noCounts();
@@ -59,7 +59,10 @@ class World {
   /** The objects that have started before any call, and have not been called with a hint since. */
   private readonly unconfirmed = new Set<string>();
 
-  /** Only the hint of the first call counts. Without one, an object is created near its caller. */
+  /**
+   * Returns the site of an object, and creates it at the first call. Only the location hint of that call counts.
+   * Without a hint, the object is created in its caller's region, `near`.
+   */
   place(object: string, hint: unknown, near: Region): Site {
     const site = this.objects.get(object) ?? { region: isRegion(hint) ? hint : near, durableAtMs: 0 };
     if (isRegion(hint) && this.unconfirmed.delete(object)) site.region = hint;
@@ -67,7 +70,10 @@ class World {
     return site;
   }
 
-  /** After a restart of the process, an alarm can start an object before any call. The next hint then names its region. */
+  /**
+   * Returns the site of an object that is starting. After a restart of the process, an alarm can start an object before
+   * any call has placed it. The object then has `assumedRegion` until a call with a location hint names its region.
+   */
   siteOfStarted(object: string, assumedRegion: string | undefined): Site {
     const known = this.objects.get(object);
     if (known !== undefined) return known;
