@@ -69,7 +69,10 @@ function headerOf(group: string, position: Position, revision?: number): Respons
   };
 }
 
-/** Each response needs the digests of the same few names. The bound is for an isolate that serves many groups. */
+/**
+ * Caches the results of `digest`, because each response needs those of the same few names. The bound limits the memory
+ * of an isolate that serves many groups.
+ */
 const digests = new BoundedMap<string, string>(10_000);
 
 /** The upper 53 bits of FNV-1a with 64 bits (draft-eastlake-fnv). */
