@@ -80,7 +80,10 @@ export function createApp(): Hono<ApiEnvironment> {
   return app;
 }
 
-/** Groups and keys are read from the full path, so it must begin with `/v1/`. */
+/**
+ * Whether the API's `/v1/` comes after another prefix. Such a path is refused, because the routes read groups and keys
+ * from the full path, and expect it to begin with `/v1/`.
+ */
 function isMisplaced(path: string): boolean {
   return path.indexOf("/v1/") > 0;
 }

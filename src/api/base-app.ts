@@ -26,7 +26,11 @@ import { errorResponse } from "./respond.ts";
 
 export type ApiApp = Hono<ApiEnvironment>;
 
-/** An app without routes, which accounts for its requests and turns errors into responses. */
+/**
+ * Returns an app without routes, which accounts for its requests and turns errors into responses.
+ *
+ * @param terms the wording of error messages for the callers of a binding, which write no URLs and no headers
+ */
 export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, terms?: Terms): ApiApp {
   // hono's default router compiles all routes at an isolate's first request, which takes some ten milliseconds.
   const app = new Hono<ApiEnvironment>({ getPath: rawPath, router: new TrieRouter() });
@@ -49,7 +53,7 @@ export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, terms
     const { group, rest } = splitPath(c.req.path);
     // If nothing follows the group in the path, the request administers the group and does not use it.
     if (!isServed || !c.req.path.startsWith("/v1/") || rest === "") return;
-    // Some routes succeed without a token, and some without a call to a node.
+    // Success alone does not show that the group was used, because some routes need no token and some call no node.
     const isUsed = mayUseGroup(c.req.raw, group) && cluster.lastPosition(group) !== undefined;
     if (isUsed && !cluster.groups.has(group)) registrar.used(group, c.env, keepAliveOf(c));
   });
@@ -62,7 +66,8 @@ export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, terms
 /**
  * Authorizes the requests of all routes that are added after this call.
  *
- * @param authorize returns the caller's rights, or undefined for all rights. Throws an `ApiError` for none
+ * @param authorize returns the caller's rights, or undefined for all rights. Throws an `ApiError` to refuse the caller
+ * @param unnamedCaller the name in the audit log for a caller with all rights, such as `binding`
  */
 export function guardRoutes(
   app: ApiApp,
@@ -78,10 +83,13 @@ export function guardRoutes(
     const { status } = c.res;
     const isMissing = status === 405 || (status === 404 && c.error === undefined);
     if (!isMissing && isAdministration(raw.method, rest)) logAdministration(raw, group, status, unnamedCaller);
-    // The response echoes the request's bookmark unless it has a newer one. There are two exceptions: `future_index`
-    // shows that the bookmark belongs to another group, and the headers of an upgraded connection can't be changed.
+    // A bookmark is the position in the group's log that a client has seen. The response echoes the request's bookmark
+    // unless it has a newer one. There are two exceptions: `future_index` shows that the bookmark belongs to another
+    // group, and the headers of an upgraded connection can't be changed.
     const isForeign = c.error instanceof ApiError && c.error.code === "future_index";
     if (status !== 101 && !isForeign) keepBookmark(raw, c.res);
+    // The server hashes the idempotency keys of a caller that has a `scope`. The header notifies the client that it may
+    // use the numbered keys of `numbered-keys.ts`, whose number stays outside the hash.
     const hasHashedKey = (access?.scope ?? "") !== "" && raw.headers.has("idempotency-key");
     if (hasHashedKey && c.res.ok && mayWrite(c.env, "0.5")) c.res.headers.set(keyRunsHeader, "true");
   });
@@ -90,18 +98,21 @@ export function guardRoutes(
     if (method === "GET" && (c.req.header(methodHeader) ?? method) !== method) {
       throw new ApiError("invalid_header", "A redirect has turned this write into a GET. Use the final URL.");
     }
-    // Ignoring a condition could lose data.
+    // Other routes don't evaluate headers such as `If-Match`, and a write that ignored its condition could lose data.
     if (method !== "GET" && method !== "HEAD" && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
     return next();
   });
 }
 
-/** Only keys have an ETag. */
+/** Whether the path is below `/kv`. Only keys have an ETag, and so support conditional headers. */
 function isOfKeys(path: string): boolean {
   return /^kv(?:\/|$)/.test(splitPath(path).rest);
 }
 
-/** Returns the response for an error. Only a caller that may use the group gets its position in the headers. */
+/**
+ * Returns the response for an error. If the caller may use the group, the headers have the group's last known position,
+ * such as its term and leader.
+ */
 export function respondTo(error: ApiError, c: ApiContext, cluster: ClusterClient, terms?: Terms): Response {
   const { group } = splitPath(c.req.path);
   const isShown = error.code !== "forbidden" && mayUseGroup(c.req.raw, group);

@@ -31,7 +31,10 @@ export type EventBatches = AsyncIterator<readonly ServerSentEvent[], void>;
 const defaultKeepAliveMs = 15_000;
 /** How long a client waits before it reconnects. */
 const retryMs = 1000;
-/** Not `error`: browsers fire that event when the connection is lost. */
+/**
+ * The name of the event that reports an error. It is not `error`, because browsers fire that event when the connection
+ * is lost.
+ */
 const failed = "failure";
 
 const comment = ":\n\n";
@@ -77,8 +80,8 @@ export function eventStreamResponse(
     await body.send(`retry: ${retryMs}\n\n`);
     try {
       while (!end.signal.aborted) await events.next().then(send);
-      // If the client was given up but is still there, it has by now taken the waiting events, and gets this error
-      // next.
+      // The timer has stopped the events because the client had stopped reading. If the client is still connected, it
+      // has by now read the waiting events, and gets this error next.
       if (isGivenUp) {
         throw new ApiError("unavailable", "The client has read nothing for two minutes. Resume the stream.");
       }
@@ -116,7 +119,10 @@ export async function* outcomeEvents(event: string, work: () => Promise<unknown>
   }
 }
 
-/** The last event that the client received. Where `EventSource` is emulated, a page cannot always set headers. */
+/**
+ * Returns the id of the last event that the client received. It may be in the query, because a page that emulates
+ * `EventSource` can't always set headers.
+ */
 export function lastEventIdOf(headers: Headers, parameters: Parameters): string | undefined {
   return headers.get("last-event-id") ?? parameters.text("lastEventId");
 }

@@ -92,13 +92,19 @@ export function idempotencyOf(headers: Headers, maxKeyLength = maxIdempotencyKey
   throw new ApiError("invalid_header", "Idempotency-Session must be a session id from POST /v1/sessions.");
 }
 
-/** For requests that are retried safely in another way, which `advice` names. */
+/**
+ * Throws if the request has an idempotency header. It is for routes that are retried safely in another way, which
+ * `advice` describes.
+ */
 export function refuseIdempotency(headers: Headers, advice: string): void {
   if (!headers.has("idempotency-key") && !headers.has("idempotency-session")) return;
   throw new ApiError("invalid_header", `Idempotency-Key is not supported here: ${advice}.`);
 }
 
-/** For requests that can't belong to a session. */
+/**
+ * Returns the idempotency key, or null, for a route that does not support sessions. Throws if the request names a
+ * session.
+ */
 export function idempotencyKeyOf(headers: Headers): string | null {
   const idempotency = idempotencyOf(headers);
   if (idempotency === null || idempotency.session === "") return idempotency?.key ?? null;
@@ -109,7 +115,10 @@ const metadataHeader = "x-raft-metadata";
 const tooLong = `must be at most ${maxMetadataBytes} bytes long`;
 const beyondAscii = /[\u007f-\uffff]/g;
 
-/** The client's own text, as it is stored. Empty for missing metadata and for `null`. */
+/**
+ * Returns the JSON text of `X-Raft-Metadata`, which is stored as the client wrote it. Empty for missing metadata and
+ * for `null`.
+ */
 export function metadataOfHeaders(headers: Headers): string {
   const text = headers.get(metadataHeader)?.trim() ?? "";
   if (text === "" || text === "null") return "";

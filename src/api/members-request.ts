@@ -38,7 +38,10 @@ export function readId(fields: Fields, name: string): string | undefined {
   return id === undefined || isIdentifier(id) ? id : fields.refuse(name, `must be ${idRule}`);
 }
 
-/** Null is refused: a variable that was never set must not decide which node changes, or where a new one is created. */
+/**
+ * Wraps an object of the body, and refuses fields that are null. A script may send null for a variable that was never
+ * set, and that must not decide which node changes, or where a new node is created.
+ */
 function fieldsWithoutNull(value: unknown, path: string, known: readonly string[]): Fields {
   return new Fields(value, path, known).withoutNull("must not be null");
 }
@@ -77,8 +80,10 @@ function readMember(fields: Fields): MemberSpecification {
 }
 
 /**
- * The body is `{"nodes": [{"id", "role", "location_hint"}], "keep_revisions", "keep_seconds", "max_bytes"}`. A missing field
- * changes nothing, and null resets a setting to the deployment's. `changeSettings` returns the settings that follow the present ones.
+ * Reads the nodes and settings of a group from the body
+ * `{"nodes": [{"id", "role", "location_hint"}], "keep_revisions", "keep_seconds", "max_bytes"}`. A missing field
+ * changes nothing, and null resets a setting to the deployment's value. `changeSettings` takes the group's current
+ * settings, and returns them with these changes.
  */
 export async function readGroup(request: Request): Promise<{
   readonly nodes: readonly MemberSpecification[] | undefined;

@@ -48,7 +48,9 @@ export function readKey(fields: Fields, name = "key"): Uint8Array {
   return readBytes(fields, name) ?? fields.refuse(name, "is required");
 }
 
-/** Refuses an empty prefix, which may come from a variable that was never set. */
+/**
+ * Reads which keys an operation selects. Refuses an empty prefix, which may come from a variable that was never set.
+ */
 export function readSpan(fields: Fields): KeySpan {
   const all = fields.flag("all");
   const key = readBytes(fields, "key");

@@ -56,7 +56,7 @@ export class Parameters {
     return bytes.length <= maxKeyBytes ? bytes : refuseParameter(name, `must be at most ${maxKeyBytes} bytes long`);
   }
 
-  /** For writes: refuses a `+`, because the client may mean a plus or a space. */
+  /** Like `bound`, but for writes. It refuses a `+`, because the client may mean a plus or a space. */
   firmBound(name: string): Uint8Array | null {
     if (this.values.get(name)?.includes("+") !== true) return this.bound(name);
     return refuseParameter(
@@ -77,7 +77,7 @@ export class Parameters {
     return text === undefined ? undefined : (parse(text) ?? refuseParameter(name, rule));
   }
 
-  /** The same for a number from `min` to `max`. */
+  /** Like `parsed`, but also refuses a number outside `min` to `max`. */
   number(name: string, parse: Parse<number>, min: number, max: number, rule: string): number | undefined {
     const value = this.parsed(name, parse, rule);
     return value === undefined || (value >= min && value <= max) ? value : refuseParameter(name, rule);
@@ -101,13 +101,15 @@ export class Parameters {
     return flag === "true" || flag === "false" ? flag === "true" : refuseParameter(name, "must be true or false");
   }
 
-  /** For writes: refuses `name=`, which may come from a variable that was never set. */
+  /** Like `flag`, but for writes. It refuses `name=`, which a script may send for a variable that was never set. */
   firmFlag(name: string): boolean {
     return this.blank.has(name) ? refuseParameter(name, "has no value: it must be true or false") : this.flag(name);
   }
 }
 
-/** A read may have the parameter `_`, which jQuery and others add to bypass caches. */
+/**
+ * Splits the query at each `&`. For a read, it drops the parameter `_`, which jQuery and others add to bypass caches.
+ */
 function queryParts(request: Request): readonly string[] {
   const { url } = request;
   const start = url.indexOf("?");
@@ -118,7 +120,7 @@ function queryParts(request: Request): readonly string[] {
   return parts.filter((part) => part !== "" && !(isRead && part.startsWith("_=")));
 }
 
-/** For paths without parameters. */
+/** Throws if the request has a query parameter. */
 export function refuseParameters(request: Request): void {
   if (queryParts(request).length > 0) throw new ApiError("invalid_parameter", "This path takes no parameters.");
 }

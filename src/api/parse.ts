@@ -117,7 +117,7 @@ export function parseMomentMs(text: string): number | undefined {
   return Number.isNaN(milliseconds) || offsetMs >= unitMs.d ? undefined : milliseconds;
 }
 
-/** `Date` accepts February 30 as March 2. */
+/** Whether the date exists. Parsing it is not enough, because `Date` accepts February 30 as March 2. */
 function isDay(day: string): boolean {
   const milliseconds = Date.parse(`${day}T00:00:00Z`);
   return !Number.isNaN(milliseconds) && new Date(milliseconds).toISOString().startsWith(day);

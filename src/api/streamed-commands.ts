@@ -58,11 +58,14 @@ const maxAnswerLength = 24 * 1024 * 1024;
 const wideCharacter = /[\u0100-\uffff]/;
 const [narrowBytes, wideBytes] = [2, 4];
 /**
- * How far a response may exceed the free part of the isolate's memory budget. It exists only for the moment of sending.
+ * How far a response may exceed the free part of the isolate's memory budget. That is allowed because the response is
+ * in memory only for the moment of sending.
  */
 const unbudgetedBytes = 32 * 1024 * 1024;
 
-/** The memory of a line until its answer, and of each of its operations, however short their JSON is. */
+/**
+ * The memory that a line takes until it is answered, and that each of its operations adds, however short their JSON is.
+ */
 const [lineBytes, operationBytes] = [1024, 256];
 
 type Refused = Extract<CallOutcome, { readonly done: false }>;
@@ -90,7 +93,7 @@ type Line = Command | InvalidCommand;
 /** The result of a command, or why it has none. */
 type Written = CommandResult | ApiError;
 
-/** A line as it is proposed. */
+/** A line, with the command that is proposed for it. */
 interface Step {
   readonly line: Line;
   /**

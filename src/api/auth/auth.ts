@@ -43,8 +43,8 @@ export class Authorizer {
   }
 
   /**
-   * Returns undefined for a caller that may do everything. Throws an `ApiError` for one that may do nothing, or whose rights
-   * can't be read.
+   * Returns the caller's rights, or undefined if it may do everything. Throws an `ApiError` if the caller has no
+   * rights, or if they can't be read.
    *
    * @param given the credential in the request, if it has one
    */

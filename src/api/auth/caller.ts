@@ -18,8 +18,9 @@ import { memoryOf } from "../body/request-memory.ts";
 const callers = new WeakMap<Request, Access | undefined>();
 
 /**
- * Records the rights of an authorized request. During maintenance, it throws for a caller with limited rights, unless
- * the request may belong to a running `once`.
+ * Records the rights of an authorized request. During maintenance, it throws for a caller with limited rights. The
+ * exception is a request that may come from a client's running `once`, which must still renew its lease and store the
+ * result of its work.
  */
 export function setCaller(request: Request, env: Env, access: Access | undefined): void {
   if (access !== undefined) refuseRequestInMaintenance(env, request);
@@ -87,7 +88,11 @@ const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|limits|tokens)(?:\
 /** The query parameters that the audit log may show, because they never contain a key. */
 const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run", "backup"];
 
-/** @param rest the path after the group's */
+/**
+ * Whether a request counts as administration, and so gets a line in the audit log.
+ *
+ * @param rest the path after `/v1/` or `/v1/groups/{group}/`
+ */
 export function isAdministration(method: string, rest: string): boolean {
   return method === "GET" || method === "HEAD" ? rest === "export" : !unlogged.test(rest);
 }

@@ -72,8 +72,9 @@ async function createAuthorizer({ rules, ...provider }: JwtSettings): Promise<(j
 
 async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Access> {
   const rule = rules.find(({ claim, value }) => claim === undefined || matches(claims, claim, value));
-  // The store assigns leases and sessions to the caller's name, and idempotency keys to the subject in `scope`. Two
-  // holders must therefore never get the same name or the same scope, even if their tokens have no usual claim for it.
+  // The caller's `name` owns its leases and sessions, and its `scope` keeps its idempotency keys apart from those of
+  // other callers. So two holders must never get the same name or the same scope, even if their tokens have none of the
+  // claims that usually name a holder.
   const name = nameClaims.map((claim) => textOf(claimAt(claims, claim))).find(Boolean) ?? (await nameByClaims(claims));
   const rights = rule?.rights ?? noRights;
   const access = accessTo({

@@ -39,7 +39,10 @@ export function changeRights<Before extends Rights>(before: Before, body: unknow
   return { ...before, ...changed(before, fieldsOf(body, "", rightsFields)) };
 }
 
-/** Null is refused: a variable that was never set must not widen what a token may do. */
+/**
+ * Wraps an object of the body, and refuses fields that are null. A script may send null for a variable that was never
+ * set, and that must not widen what a token may do.
+ */
 function fieldsOf(value: unknown, path: string, known: readonly string[]): Fields {
   return new Fields(value, path, known).withoutNull("must not be null: leave it out");
 }
@@ -122,7 +125,7 @@ export function tokenJson({ id, record }: StoredToken): Record<string, unknown> 
   };
 }
 
-/** Names rights that are valid, but seldom what was meant. */
+/** Returns a warning about rights that are valid, but probably not intended. */
 export function warningOf({ name, groups, prefixes, quotas }: Rights): { readonly warning?: string } {
   const starred = prefixes.find((prefix) => prefix.includes("*"));
   const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));

@@ -91,7 +91,10 @@ export function linesOf(text: string, maxLines: number, lineEnd: "\n" | "\r" = "
   }
 }
 
-/** The first bytes show gzip, and whether the body is compressed at all, whatever `Content-Encoding` says. */
+/**
+ * Detects the compression from the first bytes of the body. They identify gzip and uncompressed JSON, whatever
+ * `Content-Encoding` says. Deflate is assumed only if that header declares it (`isDeflate`).
+ */
 function compressionOf([first = 0, second]: Uint8Array, isDeflate: boolean): Compression | undefined {
   if (first === 0x1f && second === 0x8b) return "gzip";
   if (!isDeflate || startOfText.test(String.fromCharCode(first))) return undefined;

@@ -14,7 +14,7 @@ import { smallBytes } from "../../support/memory.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
-/** The limit, and the message of the error beyond it. */
+/** The maximum size of a body, and the error message for a larger one. */
 export interface BodyLimit {
   readonly maxBytes: number;
   readonly message: string;
@@ -87,7 +87,7 @@ export async function refuseBody(request: Request, message: string): Promise<voi
   if (bytes.length > 0) throw new ApiError("invalid_body", message);
 }
 
-/** The same, but accepts the empty JSON that some clients send with each `POST`. */
+/** Like `refuseBody`, but accepts the empty JSON that some clients send with each `POST`. */
 export async function refuseFields(request: Request, message: string): Promise<void> {
   const text = new TextDecoder().decode(await readBody(request));
   if (!/^(?:\{\s*\}|null|""|)$/.test(text.trim())) throw new ApiError("invalid_body", message);

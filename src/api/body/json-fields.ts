@@ -19,13 +19,13 @@ import { parseCount, parseInt64 } from "../parse.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 /**
- * The limit of a JSON body. It is above that of a command, under 2 MB, because JSON may escape a byte as six
- * characters.
+ * The maximum size of a JSON body. The command that it becomes in the log must be under 2 MB. The body may be larger,
+ * because JSON may escape a byte as six characters.
  */
 export const maxJsonBytes = 4 * 1024 * 1024;
 
 const maxShownLength = 64;
-/** Far more than any name, cursor or duration has. */
+/** The default limit of a text field. It is far above the length of any name, cursor or duration. */
 const maxTextLength = 65_536;
 
 /**
@@ -104,7 +104,7 @@ export class Fields {
     return (text?.length ?? 0) <= maxLength ? text : this.refuse(name, `must have at most ${maxLength} characters`);
   }
 
-  /** For keys and values, whose readers check their lengths. */
+  /** Reads a string of any length. It is for keys and values, whose lengths the calling code checks. */
   longText(name: string): string | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
@@ -112,7 +112,10 @@ export class Fields {
     return value.isWellFormed() ? value : this.refuse(name, noSurrogates);
   }
 
-  /** False unless given. Spreadsheets and templates write it as text. */
+  /**
+   * Reads a boolean, which is false if missing. Also accepts `"true"` and `"false"`, because spreadsheets and templates
+   * write booleans as text.
+   */
   flag(name: string): boolean {
     const value = this.value(name) ?? false;
     const flag = typeof value === "string" ? { true: true, false: false }[value.toLowerCase()] : value;

@@ -42,8 +42,8 @@ export const maxLagMs = 4000;
 export const freeBodyBytes = 4096;
 
 /**
- * A request that needs more than the minimum is admitted only if this much remains for other slots. Otherwise many such
- * requests could shut out the reads and writes of single keys.
+ * A request that needs more memory than a request for one key is admitted only if this many bytes remain for other
+ * slots. Otherwise many large requests could shut out the reads and writes of single keys.
  */
 const leftForLightBytes = 200 * requestBytes;
 
@@ -70,15 +70,15 @@ export class RequestMemory implements AnswerHolder {
   /** The caller's rights, which take memory too. Set it before `enter`, which adds their size to the slot. */
   caller: Access | undefined;
   /**
-   * The pool that `reserve` takes from. Set it before the first call of that. With `exports` and `surveys`, the memory
-   * is for the response, so it stays reserved until the response ends.
+   * The pool that `reserve` takes from. Set it before the first call of `reserve`. With `exports` and `surveys` (the
+   * health reports of all groups), the memory is for the response, so it stays reserved until the response ends.
    */
   use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports" | "surveys"> = "bodies";
   private body: Share | null = null;
   private shortBody: Share | null = null;
   private bodyBytes = 0;
   private bufferBytes = 0;
-  /** The last answer of a node, if it was large. */
+  /** The share for the last answer of a node, if that answer was large. */
   private answer: Share | null = null;
   private source: Share | null = null;
   private value: Share | null = null;

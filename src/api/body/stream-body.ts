@@ -13,7 +13,7 @@ import { maxLagMs, minBytesPerMs, outOfMemory } from "./request-memory.ts";
 
 interface Message {
   readonly bytes: Uint8Array;
-  /** How much of it the stream has received. */
+  /** How many of `bytes` have been passed to the stream. */
   sentBytes: number;
   readonly resolve: () => void;
 }

@@ -72,7 +72,7 @@ const waiterSchemas = {
   GivenUp: objectOf({ name: text, ...waiter, "released?": boolean, "resigned?": boolean, revision: whole }),
 };
 
-/** What the operations of locks and of elections have in common. */
+/** The parts of the description that acquiring a lock and campaigning in an election have in common. */
 const acquiring = (done: string, refusal: ErrorCode) =>
   ({
     query: acquireParameters,

@@ -5,16 +5,16 @@ import type { ErrorCode } from "../../cluster/base/errors.ts";
 /** A JSON schema of OpenAPI 3.1. */
 export type Schema = Readonly<Record<string, unknown>>;
 
-/** A string is the name of a schema. */
+/** A schema, or the name of a schema in the document's `components`. */
 type Named = Schema | string;
 
-/** By name. */
+/** Schemas by their names, or the schemas of an object's fields by the names of the fields. */
 export type Schemas = Readonly<Record<string, Named>>;
 
 /** The schemas of parameters by their names. Each has a `description`, and a required one has `required: true`. */
 export type ParameterSchemas = Readonly<Record<string, Schema>>;
 
-/** By media type. */
+/** The schema and an example of a body, for each media type. */
 type ContentDescription = Readonly<Record<string, { readonly schema: Schema; readonly example?: unknown }>>;
 
 type Body = { readonly required: boolean; readonly content: ContentDescription };
@@ -32,7 +32,10 @@ export interface OperationDescription {
   readonly headers?: ParameterSchemas;
   readonly body?: Body;
   readonly answers: Answers;
-  /** Errors besides those that follow from its scope and its inputs. */
+  /**
+   * The operation's own errors. `document.ts` adds those that follow from the `scope` of its resource, and from its
+   * body, path, parameters and headers.
+   */
   readonly errors?: readonly ErrorCode[];
   /**
    * True if an error of the idempotency key is reported in a line of a successful response, as for a batch, and not by

@@ -32,7 +32,7 @@ import {
 } from "./schema.ts";
 
 const keyName = { key: text, "key_encoding?": encoding };
-/** One key, a prefix, a range, or all. */
+/** The fields that select keys: one key, a prefix, a range, or all keys. */
 const span = { ...keyName, prefix: text, start: text, end: text, all: boolean };
 const options = (fields: Schemas) => objectOf(optional(fields));
 const int64 = either({ type: "integer" }, textThat("Decimal digits."));
@@ -86,7 +86,10 @@ export const operationFields = {
   compare: fieldNames(compare),
 };
 
-/** The fields `if`, `then` and `else`. An object literal with a `then` would look like a promise. */
+/**
+ * Returns an object that has the arguments as its fields `if`, `then` and `else`. It is built this way because an
+ * object literal with a `then` would look like a promise.
+ */
 function txnFields<Field>(...fields: readonly Field[]): Record<string, Field> {
   const names = ["if", "then", "else"];
   return Object.fromEntries(fields.map((field, at) => [names[at] ?? "", field]));

@@ -63,7 +63,7 @@ async function writeAll({ cluster, request, headers, target }: GroupRequest): Pr
 
 type Line = Omit<BatchLine, "idempotencyKey">;
 
-/** Skips empty lines. Lines may end as on any system. */
+/** Reads and validates the lines of a batch, and skips empty ones. A line may end with LF, CRLF or CR. */
 async function readLines(request: Request): Promise<readonly Line[]> {
   const builtBytesOf = (body: string): number => objectBytes(body) + lineBytes * (split(body)?.length ?? 0);
   const limit = { maxBytes: maxBodyBytes, message: `${limits} ${largeValueAdvice}` };

@@ -4,7 +4,10 @@ import { Hono } from "hono";
 import type { ApiContext, ApiEnvironment } from "../group-request.ts";
 import { mountPointOf } from "../mount-point.ts";
 
-/** The page loads nothing from elsewhere, and nothing that users stored can run in it. */
+/**
+ * The console's `Content-Security-Policy`. The page loads nothing from other origins, and nothing that users have
+ * stored can run in it.
+ */
 export const consolePolicy = [
   "default-src 'none'",
   "script-src 'self'",

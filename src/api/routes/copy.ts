@@ -49,8 +49,9 @@ export async function reservePage({ isPrefix }: Copy, memory: RequestMemory): Pr
 }
 
 /**
- * Validates the body of a copy or a move, or the arguments of the binding's methods. A cursor includes the generation
- * of the group, so that the next page can't be written to a group that has since replaced it under the same name.
+ * Validates the body of a copy or a move, or the arguments of the binding's methods. A cursor includes the group's
+ * generation, a number that rises when the group is replaced, as by a forced recovery. So the next page can't be
+ * written to a group that has since taken its place under the same name.
  */
 export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy & { readonly generation?: number } {
   const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"], wording);

@@ -45,8 +45,8 @@ const maxDetailedNodes = 600;
 const groupBytes = 32 * 1024;
 
 /**
- * Surveys all groups. The caller must be able to read all keys of all groups, and could then get the same facts from
- * each group.
+ * Surveys all groups. The caller must be allowed to read all keys of all groups. The survey then reveals nothing that
+ * the caller could not get from each group.
  */
 async function survey(
   { cluster, request, target }: GroupRequest,
@@ -67,7 +67,7 @@ async function survey(
   return await surveyGroups(cluster, env, { ...options, counted, timeoutMs: askingShare * timeoutMs });
 }
 
-/** 200 whatever it finds, like `GET /cluster`. */
+/** Returns the health of all groups. The status is 200 even if some are unhealthy, as for `GET /cluster`. */
 async function describeHealth(request: GroupRequest): Promise<Response> {
   const surveyed = await survey(request, { isFresh: request.parameters.flag("fresh") });
   const { groups, findings } = surveyed;

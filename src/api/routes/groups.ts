@@ -49,11 +49,15 @@ const maxLimit = 1000;
 /** The largest page with `status=true`, which costs a call to a node for each group. */
 const maxStatusLimit = 100;
 /**
- * A request can have six calls open. The platform would queue further calls, and their timeouts would run meanwhile.
+ * How many groups are asked for their state at once. A request can have six calls open. The platform would queue
+ * further calls, and their timeouts would run meanwhile.
  */
 const concurrentGroups = 6;
 
-/** @param tokens this isolate's cache of tokens. A token that loses a deleted group is dropped from it at once */
+/**
+ * @param tokens this isolate's cache of tokens. If a token loses its right to a deleted group, it is removed from the
+ * cache at once
+ */
 export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
   return [
     plainResource("/v1/groups", {
@@ -100,7 +104,7 @@ async function listNamed({ c, cluster }: RouteCall): Promise<Response> {
   return jsonResponse(200, { groups, cursor: null }, undefined);
 }
 
-/** Describes the first of these groups, and as many further ones as the time allows. */
+/** Returns the state of each of `groups`, in order, until the time is up. The first group is always included. */
 function withStates(cluster: ClusterClient, target: Target, groups: readonly string[]): Promise<{ group: string }[]> {
   return withReportMemory({ ...target, path: internalPath.status }, target.members.length, async (remainingMs) => {
     const deadline = new Deadline(Math.min(remainingMs, maxReportMs));

@@ -86,6 +86,7 @@ async function pastLease(
 /** Renews a lease. */
 async function keepAlive({ c, request, store }: GroupRequest): Promise<Response> {
   const id = leaseInPath(c);
+  /** During maintenance, a lease may be renewed only if it belongs to a client's `once` that is still running. */
   if (isLimitedToOnce(request) && !(await holdsClaim(store, id))) throw closedStoreError();
   const { ttlsMs, position } = await store.keepAlive([id]);
   const [ttlMs] = ttlsMs;

@@ -25,11 +25,18 @@ export const limitRoutes = [
   resource("/limits/:name/refund", { POST: refund }),
 ];
 
-/** Returns 200 for a refusal too, because clients retry a 429: see `allowed`. */
+/**
+ * Counts a request against a limit. A refusal also gets the status 200, with `allowed: false`, because clients would
+ * retry a 429.
+ */
 async function take(call: GroupRequest): Promise<Response> {
   const { headers, parameters, store } = call;
   const max = parameters.parsed("max", parseAmount, amountRule) ?? refuseParameter("max", amountRule);
   const command = { ...(await commandOf(call, "take", max)), ...(max === unlimited && { cost: 0 }) };
+  /**
+   * Whether this request is known not to be a retry. With `new_key`, the client promises that its idempotency key is
+   * unused unless it sends `X-Raft-Retry-Ms`.
+   */
   const isFirst = (parameters.flag("new_key") && !headers.has("x-raft-retry-ms")) || idempotencyOf(headers) === null;
   const limit = new LimitCall(store, command, keyOf(call), !isFirst);
   const { allowed, remaining, retryAfterMs, resetMs, position } = await limit.take();

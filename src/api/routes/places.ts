@@ -39,7 +39,10 @@ const maxWaitMs = 60_000;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
-/** The body is the value of the place. With `ttl`, the lease is granted in the same round trip. */
+/**
+ * Puts the caller's key in the queue, with the body as its value. With `ttl`, the lease is granted in the same round
+ * trip.
+ */
 async function enterQueue(call: GroupRequest): Promise<Response> {
   const { request, headers, parameters } = call;
   refuseCompression(headers);

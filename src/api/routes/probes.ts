@@ -16,7 +16,10 @@ import { plainResource, resource } from "./resource.ts";
 export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];
 export const probeRoutes = [resource("/readyz", { GET: readiness }), resource("/metrics", { GET: scrape })];
 
-/** A path without a group stands for the whole deployment, which also needs the system group. */
+/**
+ * Whether the path names no group. Such a probe covers the whole deployment, and so also checks the system group, which
+ * stores the tokens and the list of groups.
+ */
 const isOfDeployment = (c: ApiContext): boolean => !c.req.path.startsWith("/v1/groups/");
 
 /** Needs no token and accepts any parameters, because probes may add some. */

@@ -40,7 +40,7 @@ function waiterJson({ token, lease, key }: WaiterName): Record<string, unknown> 
   return { token, lease, ...keyJson(key) };
 }
 
-/** With the value, and the revision at which it was put. */
+/** The JSON of a waiter with its value, and the revision at which that value was put. */
 function valuedWaiterJson(waiter: Waiter): Record<string, unknown> {
   return { ...waiterJson(waiter), ...valueJson(waiter.value), revision: waiter.modRevision };
 }
@@ -113,7 +113,7 @@ export function nameOf(segment: string): string {
 /** The longest wait without a stream of events. Proxies may drop a connection that is silent for longer. */
 const maxSilentWaitMs = 60_000;
 const maxStreamWaitMs = 60 * 60 * 1000;
-/** How soon a disconnected reader of a stream is detected. */
+/** The interval of the comments on a waiter's event stream. Sending one reveals a client that has disconnected. */
 export const keepAliveMs = 2000;
 
 /** Renews the lease of a waiter. */

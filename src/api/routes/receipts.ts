@@ -34,8 +34,9 @@ import { jsonResponse } from "../respond.ts";
 
 /** The keys at all locations of an idempotency key, read at one revision and without their values. */
 interface Survey {
+  /** The receipt at the key where this caller stores its receipts, if there is one. */
   readonly own: Item | undefined;
-  /** In the order of the locations. */
+  /** The item at the shared key of each location, in the order of the locations. */
   readonly shared: readonly (Item | undefined)[];
   readonly receipts: readonly StoredReceipt[];
   readonly revision: number;

@@ -15,7 +15,7 @@ import { operations } from "../openapi/document.ts";
 import { queryOf } from "../openapi/schema.ts";
 
 type Handler<Call> = (call: Call) => Response | Promise<Response>;
-/** In the order of the header `Allow`. */
+/** The handlers of a path by method. The header `Allow` lists the methods in the order of this object. */
 type Handlers<Call> = Readonly<Partial<Record<"GET" | "PUT" | "POST" | "PATCH" | "DELETE", Handler<Call>>>>;
 
 /** Adds the routes of one path. */
@@ -32,7 +32,7 @@ export function inGroup(handle: Handler<GroupRequest>): Handler<RouteCall> {
   return (call) => handle(groupRequest(call));
 }
 
-/** A path of a group. */
+/** Declares a path whose handlers get a `GroupRequest`, after the checks of `inGroup`. */
 export function resource(path: string, handlers: Handlers<GroupRequest>): Resource {
   const checked = Object.entries(handlers).map(([method, handle]) => [method, inGroup(handle)] as const);
   return plainResource(path, Object.fromEntries(checked));

@@ -26,8 +26,8 @@ export const txnRoutes = [
 ];
 
 /**
- * The advice for a body that is too long. It names the limit of the encoded command, because that is far below the
- * limit of the JSON. A caller that only met the latter would fail again.
+ * The advice for a body that is too long. It names the limit of the encoded command, which is far below the limit of
+ * the JSON body. A caller that shortened its body only to the limit of the JSON would fail again.
  */
 const tooLongAdvice = `A transaction can have at most 1800000 bytes of keys and values. ${largeValueAdvice}`;
 
@@ -36,6 +36,7 @@ async function transact({ request, headers, store }: GroupRequest): Promise<Resp
   const idempotencyKey = idempotencyOf(headers);
   const body = await readJsonBody(request, tooLongAdvice);
   const build = (nowMs: number) => new OperationReader(nowMs).txn(body, "");
+  /** During maintenance, a transaction is accepted only if it stores the result of a client's running `once`. */
   if (isLimitedToOnce(request) && !storesResult(build(0))) throw closedStoreError();
   const { txn, revision, position } = await store.command("txn", build, { idempotencyKey });
   return jsonResponse(200, { ...txnJson(txn, build(0)), revision }, position);
@@ -70,7 +71,8 @@ async function listSessions({ store }: GroupRequest): Promise<Response> {
 /** Closes a session. Its id is never used again, so a repeated attempt does no harm. */
 async function closeSession({ c, headers, store, rest }: GroupRequest): Promise<Response> {
   refuseIdempotency(headers, "a session can be closed only once");
-  // An id has its owner's name percent-encoded, and a client may or may not encode it again.
+  // A session's id contains the percent-encoded name of its owner. A client may or may not encode the id again for the
+  // path, so both spellings are tried.
   const spellings = [rest.slice("sessions/".length), c.req.param("id")];
   const id = await findSession(store, spellings);
   const { position } = await store.command("timer", { kind: "trimSessions", ids: [id], upTo: 0 }, { harmless: true });

@@ -30,7 +30,10 @@ import { keysBetween, keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { eventJson, messageJson } from "../../kv/watch/messages.ts";
 import { streamResource } from "./resource.ts";
 
-/** Each change is an event of its own, as in the messages of a WebSocket. `id` is the position after this message. */
+/**
+ * Converts a message of the watch to server-sent events. Each change becomes an event of its own, as in the messages of
+ * a WebSocket. `id` is the event id that marks the end of this message.
+ */
 function serverSentEvents(message: SeenMessage, id: string): readonly ServerSentEvent[] {
   switch (message.type) {
     case "created":
@@ -43,7 +46,7 @@ function serverSentEvents(message: SeenMessage, id: string): readonly ServerSent
   }
 }
 
-/** The JSON of events by their items, which the watches of this Worker share. */
+/** Caches the JSON of each event by its item, so that the watches of this Worker encode a change only once. */
 const encodedEvents = new WeakMap<Item, string>();
 
 function encodeEvent(event: WatchEvent): string {
@@ -63,8 +66,9 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
   const first = parameters.revision("from", "must be a revision, a positive integer");
   const from = startOf(first, lastEventIdOf(headers, parameters));
   const read = readOptionsOf(parameters, bookmarkOf(headers));
-  // Whether the id proves that the group has reached its revision. It does not if `from` was in the future, because the
-  // first id of that watch is then in the future too. Nor need the node of a stale read have reached it.
+  // Whether `Last-Event-ID` proves that the group has reached the revision in that id. A watch with a future `from`
+  // begins with an id that is in the future too, so only an id beyond `from` counts. With `consistency=stale`, the node
+  // that serves the watch may not have reached the revision yet.
   const isSeen = from !== undefined && from.revision > first && read.consistency !== "stale";
   const only = parameters.choice("events", ["put", "delete"]);
   return {
@@ -104,7 +108,7 @@ function startOf(from: number, lastEventId = ""): WatchPoint | undefined {
 
 export const watchRoutes = [streamResource("/watch", (call) => streamFailures(call, watch))];
 
-/** Responds when the watch has started: it reports every later change. */
+/** Responds only once the watch has started, so the client receives every change that follows the response. */
 async function watch({ cluster, request, headers, target, parameters }: GroupRequest): Promise<Response> {
   const options = watchOptionsOf(parameters, headers);
   const bookmark = bookmarkOf(headers);
