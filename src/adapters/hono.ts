@@ -70,9 +70,10 @@ export function rateLimit<App extends Env = any>(options: RateLimitOptions<App>)
 const usedCounts = new WeakMap<object, Map<string, number>>();
 
 /**
- * A limit for a site and a lower one for one of its routes often have the same name and window. With one count, page views
- * would use up the route's limit. So the later middleware adds its `max` to the name. Middlewares with the same `max`
- * share their count, because that is how a route adds a cost to the site's budget.
+ * Returns the name under which a middleware counts the request. A limit for a whole site and a lower limit for one of
+ * its routes often have the same name and window. If they shared a counter, page views would use up the route's limit.
+ * So the later middleware adds its `max` to the name. Middlewares with the same `max` do share their counter, because
+ * that is how a route adds a cost to the site's budget.
  */
 function ownName(c: object, name: string, { max, windowMs, cost, sliding = false }: LimitOptions): string {
   if (cost === 0 || max === Infinity) return name;
