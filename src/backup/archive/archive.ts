@@ -66,14 +66,20 @@ function partFile(number: number): string {
 
 /** The record of a restore in the bucket, from which a retry continues if the restore was interrupted. */
 export interface Restored {
-  /** The backup and the moment that it restores. */
+  /** The id of the backup. `revision` and `timeMs` give the moment that is restored. */
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
-  /** Its start time, and the revision of its target at that time. */
+  /**
+   * The time at which the restore began. `targetRevision` is the revision that the target, the group into which the
+   * keys are restored, had at that time.
+   */
   readonly startMs: number;
   readonly targetRevision: number;
-  /** The cluster time of that revision, as in `Backup.stampMs`. Missing in the record of 0.2.0. */
+  /**
+   * The cluster time at which `targetRevision` was written, as in `Backup.stampMs`. Missing if release 0.2.0 wrote the
+   * record.
+   */
   readonly targetStampMs?: number | null;
   /** Missing in the record of 0.2.0. */
   readonly targetEpoch?: number;
@@ -109,8 +115,8 @@ export interface Owner {
    */
   readonly formerEpoch?: number | undefined;
   /**
-   * False if `epoch` may be too low, because the directory or the nodes have not responded. The backups of a deleted
-   * group could then pass for the group's own, so the archive deletes none.
+   * False if `epoch` may be too low, because the directory of groups or the group's nodes have not responded. The
+   * backups of a deleted group could then pass for the current group's, so the archive deletes no backups.
    */
   readonly isCertain: boolean;
 }

@@ -21,7 +21,10 @@ export interface Backup {
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
-  /** The epoch of its group, which tells it from a deleted group of the same name. Null for a backup of 0.2.0. */
+  /**
+   * The epoch of the group, a number that distinguishes it from a deleted group of the same name. Null if release 0.2.0
+   * made the backup.
+   */
   readonly epoch: number | null;
   /** Identifies the deployment that has made it (`deploymentOf`). Null for a backup of 0.2.0. */
   readonly deployment: string | null;
@@ -36,11 +39,13 @@ export interface Backup {
    */
   readonly lagMs: number | null;
   /**
-   * True if this group does not continue the previous backup in the folder, for example because that is from a lost
-   * deployment. The same revision can then mean different states in the two.
+   * True if the group's history does not continue the previous backup in the folder, for example because that backup is
+   * from a lost deployment. The same revision can then mean different states in the two backups.
    */
   readonly beginsHistory: boolean;
-  /** The group that has made it, if an operator has moved it to the folder of this one. */
+  /**
+   * The name of the group that made the backup, if an operator has since moved the backup to another group's folder.
+   */
   readonly otherGroup?: string | undefined;
   /** The number of keys so far. */
   readonly keys: number;
@@ -77,7 +82,10 @@ export interface Changes {
   readonly name: string;
   readonly since: number;
   readonly revision: number;
-  /** The time at which they were recorded. If the group had later changes by then, the time of the last one here. */
+  /**
+   * The time at which the changes were recorded. If the group was already past `revision` by then, it is the time of
+   * the last change in this object.
+   */
   readonly timeMs: number;
   /** See `Backup.lagMs`. */
   readonly lagMs: number | null;
@@ -88,8 +96,8 @@ export interface Changes {
   /** The number of keys that they change. 0 if it is unknown. */
   readonly changedKeys: number;
   /**
-   * The last of their revisions that a client has written, as opposed to the expiry of a key. 0 if there is none. If
-   * that is unknown, it equals `revision`.
+   * The last revision in this object that a client has written, as opposed to one at which a key expired. 0 if the
+   * object has only expiries. It equals `revision` if the causes are unknown.
    */
   readonly written: number;
 }
@@ -104,7 +112,7 @@ export type Progress = Pick<
 export interface Moment {
   readonly backup: Backup;
   readonly revision: number;
-  /** Keys get their remaining lifetimes at this time. */
+  /** A restored key gets the lifetime that it had left at this time. */
   readonly timeMs: number;
 }
 
@@ -115,7 +123,10 @@ export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "k
   return { revision, timeMs: Math.max(timeMs, renewed?.timeMs ?? 0), keys, stampMs };
 }
 
-/** Whether its copy is in the format that this release writes. The metadata has had the lag since `archiveFormat` 2. */
+/**
+ * Whether the backup's full copy is in the format that this release writes. `lagMs` shows that, because the metadata
+ * has included it since `archiveFormat` 2.
+ */
 export function hasPresentFormat({ lagMs }: Backup): boolean {
   return lagMs !== null;
 }

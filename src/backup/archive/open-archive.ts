@@ -34,15 +34,15 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   if (env.RAFT_BACKUPS === undefined) {
     throw new ApiError("misconfigured", "The Worker's configuration has no bucket with the binding RAFT_BACKUPS.");
   }
-  // If the epoch of the last deleted group is unknown, the current epoch stands in for it. No backup is then taken for
-  // one of that last deleted group.
+  // If the epoch of the last deleted group is unknown, `formerEpoch` defaults to the current epoch. The archive then
+  // attributes no backup to that deleted group.
   const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
   if (!isCertain && !mayUseFormer) {
     const message =
       "The directory or the nodes of this group are not responding, so its backups can't be distinguished from those of a deleted group.";
     throw new ApiError("unavailable", `${message} Retry the request, or ask an administrator of all groups.`);
   }
-  // Only a token for the next group of this name gets here.
+  // A caller gets here for a deleted group only if its token is meant for the next group of this name.
   if (isDeleted && !mayUseFormer) throw new ApiError("group_deleted", "This group was deleted.");
   if (!isFormer) return new Archive(env.RAFT_BACKUPS, group, { epoch, isCertain });
   // Until a new group takes the name, all backups are of former ones.

@@ -77,8 +77,8 @@ export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backu
 }
 
 /**
- * Whether the backup's last revision has the same cluster time in the group. Null if there is no time to compare: a
- * revision that a restore has skipped to has none, and 0.2.0 has stored none.
+ * Whether the backup's last revision has the same cluster time in the group. Returns null if there is no time to
+ * compare. A revision has no time if a restore has raised the group to it, or if release 0.2.0 stored it.
  */
 async function hasTimeOf(ask: Ask, backup: Backup): Promise<boolean | null> {
   if (backup.otherGroup !== undefined) return false;
@@ -88,7 +88,7 @@ async function hasTimeOf(ask: Ask, backup: Backup): Promise<boolean | null> {
   return stampMs !== null && ownMs !== null && stampMs + ownMs > 0 ? stampMs === ownMs : null;
 }
 
-/** Null if the backup can't be read. */
+/** Whether the checksums of the keys in the backup's last state add up to `sum`. Null if the backup can't be read. */
 async function hasSum(archive: Archive, backup: Backup, sum: bigint, target: Target): Promise<boolean | null> {
   const { revision, timeMs } = lastOf(backup);
   const saved = await sumOfBackup(archive, { backup, revision, timeMs }, target).catch(

@@ -81,7 +81,9 @@ class Recorder {
   private hasTimes = true;
   /** The cluster time of the last change that was added. */
   private lastChangeMs = 0;
-  /** See `Changes.written`. */
+  /**
+   * The last revision so far that a client has written, as opposed to one at which a key expired (`Changes.written`).
+   */
   private written = 0;
 
   constructor(reader: RevisionReader, group: string, archive: Archive, backup: Backup, present: Present) {
@@ -106,7 +108,8 @@ class Recorder {
         for (const { key } of next.items) changed.add(latin1FromBytes(key));
         revision = next.reached;
       }
-      // If this call ends here, the backup must not claim the states up to the present.
+      // The platform may end this call after any object. So an object that ends before the present revision gets the
+      // time of its last change, and the backup does not claim to cover the time up to the present.
       const partial = { keys: null, stampMs: null, timeMs: Math.max(before.timeMs + 1, this.lastChangeMs + lagMs) };
       const end = revision === last ? this.present : partial;
       const state = { revision, timeMs: end.timeMs, stampMs: end.stampMs, keys: end.keys };

@@ -25,7 +25,10 @@ const renewalsFormat = 1;
  */
 const minOutageMs = 1000;
 
-/** A line of an object after the first one. `name` is that of `nameOfLease`. */
+/**
+ * One lease in a bucket object with renewals. Each line after the header has this form. `name` comes from
+ * `nameOfLease`.
+ */
 type RenewalLine = readonly [name: string, ttlMs: number, expiresAtMs: number];
 
 /**
@@ -50,7 +53,10 @@ export function renewalsIntactUntilMs({ renewals, stampMs, timeMs }: Backup): nu
   return gap < 0 ? Number.POSITIVE_INFINITY : (renewals[gap - 1]?.timeMs ?? timeMs);
 }
 
-/** Nodes before 0.3.0 return no page. */
+/**
+ * Yields the pages of the leases that were granted or renewed after the cluster time `sinceMs`. Yields nothing if the
+ * node runs a release before 0.3.0.
+ */
 async function* pagesSince(ask: Ask, sinceMs: number): AsyncGenerator<Found<"renewals">, void> {
   let after: LeaseId | null = null;
   do {
@@ -75,8 +81,9 @@ export async function hasNewRenewals(ask: Ask, backup: Backup): Promise<boolean>
 /**
  * Stores the terms of the leases that were granted or renewed since the backup, if there are any.
  *
- * An outage stops the cluster time, and so prolongs all leases. A restore learns that from the lag in the next object.
- * If no key has changed and no lease was renewed, an empty object is stored to record that lag.
+ * An outage stops the cluster time, and so prolongs all leases. A restore detects that from `lagMs`, how far the
+ * cluster time is behind the wall clock, which each object records. So after an outage, an empty object is stored even
+ * if no key has changed and no lease was renewed.
  */
 export async function recordRenewals(ask: Ask, archive: Archive, backup: Backup, present: Present): Promise<void> {
   const fromMs = renewedUntilMs(backup);

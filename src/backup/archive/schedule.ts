@@ -54,7 +54,10 @@ export const backupTimeoutMs = 30_000;
  * ends the trigger. Sending each one would delay every backup while the monitor is down.
  */
 const noteEveryMs = 20_000;
-/** The groups that are backed up at once. An invocation has six connections (Workers docs, "Limits"). */
+/**
+ * The number of groups that are backed up at once, each by one loop, called a lane. An invocation has six connections
+ * (Workers docs, "Limits").
+ */
 const lanes = 6;
 
 /**

@@ -24,7 +24,7 @@ import { type ExportHeader, ExportWriter } from "../format/export-writer.ts";
 
 export interface ExportRequest {
   readonly prefix: Uint8Array;
-  /** 0 for the present one. */
+  /** The revision to export, or 0 for the current revision. */
   readonly revision: number;
   /**
    * The cluster time at which the remaining lifetimes of keys are measured. By default it is the time of the revision,
@@ -74,7 +74,7 @@ export class RevisionReader {
     return new RevisionReader(cluster, target, request, foundIn("list", await cluster.query(target, query)));
   }
 
-  /** All keys with a prefix after a key, each with its revisions and the lifetime that it had. */
+  /** Yields the keys that have `prefix` and come after `from`, each with its revisions and its remaining lifetime. */
   async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<Page, void> {
     for (let after = from, isFirst = true; isFirst || after !== null; isFirst = false) {
       const { items, next }: Found<"list"> = foundIn("list", await this.ask(pageOf(prefix, this.revision, after)));

@@ -35,7 +35,7 @@ export const etcdAdvice =
 export interface Dialectal {
   readonly dialect: Dialect;
   readonly entry: Entry | null;
-  /** A message about what the dump has lost, if this value shows it. */
+  /** A message for the user, if this value shows that the dump is missing data of its source. */
   readonly loss?: string;
   /** The number of keys in the source, if this value states it. */
   readonly count?: number;

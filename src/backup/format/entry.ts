@@ -36,9 +36,9 @@ export interface Lifetime {
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
   /**
-   * The time that the first key of this lease has left in the same export. A file may join several exports, between
-   * which a lease was renewed or granted again with the same id, and this tells those apart. Missing in a state from an
-   * archive, which is of a single moment.
+   * The time that the first key of this lease has left in the same export. A file may join several exports, and between
+   * two of them a lease may have been renewed, or granted again with the same id. This number distinguishes those
+   * versions of the lease. It is missing for a state from an archive, which describes a single moment.
    */
   readonly leaseLeftMs?: number;
   /** The terms that give the remaining lifetime at another time. Only an archive stores them. */
@@ -50,13 +50,16 @@ export interface Entry {
   readonly key: Uint8Array;
   /** Null for a deletion. */
   readonly value: Uint8Array | null;
-  /** Whether the value is empty only because the dump has none. It must not replace one that is not empty. */
+  /**
+   * True if `value` is empty only because the dump has no value for the key. Such an entry must not overwrite a stored
+   * value that is not empty.
+   */
   readonly lacksValue?: boolean;
   /** Empty for none. */
   readonly contentType: string;
   /** JSON text. Empty for none. */
   readonly metadata: string;
-  /** Null for a key without an end. */
+  /** Null for a key that never expires. */
   readonly lifetime: Lifetime | null;
   /** The revision of the key's last change. Missing if the dump does not have it. */
   readonly revision?: number;

@@ -35,7 +35,7 @@ export interface ExportHeader {
 /** The last line of a complete export. */
 export interface ExportEnd {
   readonly keys: number;
-  /** See `ContentChecksum`. */
+  /** The checksum of the keys with their values, content types and metadata (`ContentChecksum`). */
   readonly content: string;
   /** The checksum of all lines before, with their line ends. */
   readonly checksum: string;
@@ -58,7 +58,10 @@ export class ExportWriter {
     );
   }
 
-  /** @param lagMs see `entryLine` */
+  /**
+   * @param lagMs how far the cluster time is behind the wall clock. If it is given, the line also gets the times that
+   * only a backup has
+   */
   add(revisions: Revisions, entry: Entry, lagMs?: number): void {
     this.addLine(entry, entryLine(entry, revisions, lagMs));
   }
@@ -81,7 +84,7 @@ export class ExportWriter {
     return bytes;
   }
 
-  /** The last line of a complete export. All others must be taken before. */
+  /** Returns the last line of a complete export. Call `take` first, so that the checksum covers all other lines. */
   endLine(): Uint8Array {
     const end: ExportEnd = { keys: this.keys, content: this.content.text, checksum: hexOf(this.checksum) };
     return encoder.encode(`${JSON.stringify({ end })}\n`);

@@ -17,7 +17,10 @@ import { ContentChecksum, type Entry } from "./entry.ts";
 
 export type Metadata = Record<string, string>;
 
-/** The header of gzip, whose comment ends with a zero. Every decompressor skips it (RFC 1952, 2.3.1). */
+/**
+ * The layout of a gzip header. It may have a comment, which ends with a zero byte and which decompressors skip (RFC
+ * 1952, 2.3.1).
+ */
 const gzip = { headerBytes: 10, flagsAt: 3, withCommentAndCrc: 0x12 } as const;
 const encoder = new TextEncoder();
 
@@ -31,7 +34,10 @@ export function withMetadata(file: Uint8Array, metadata: Metadata): Uint8Array {
   return concatenate([header, Uint8Array.of(crc.value, crc.value >>> 8), file.subarray(gzip.headerBytes)]);
 }
 
-/** Null for a file of 0.3.0 or earlier, and for one that was compressed anew. */
+/**
+ * Reads the metadata from the gzip comment. Returns null if release 0.3.0 or an earlier one wrote the file, or if it
+ * was compressed again.
+ */
 export function metadataIn(file: Uint8Array): Metadata | null {
   if (file[gzip.flagsAt] !== gzip.withCommentAndCrc) return null;
   const comment = parseJson(file.subarray(gzip.headerBytes, file.indexOf(0, gzip.headerBytes)));
@@ -84,7 +90,10 @@ interface Lines extends Pick<Progress, "keys" | "content"> {
     readonly revision: number;
     readonly time: string;
   };
-  /** The last entry of a file that is large enough for another one to follow. */
+  /**
+   * The file's last entry, if the file has reached the size at which a backup begins a new file. Further entries may
+   * then follow in that next file.
+   */
   readonly cut: Entry | undefined;
 }
 

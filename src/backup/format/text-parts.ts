@@ -31,15 +31,18 @@ function checkLength(length: number, maxLength: number, what: string): void {
 }
 
 export interface TextDivider {
-  /** The parts that the text completes. */
+  /** Takes the next chunk of the text, and returns the parts that end in it. */
   take(text: string, maxLength?: number): TextPart[];
   /** The characters of the part that is not complete yet. */
   readonly openLength: number;
-  /** The last part, if it has no end of its own. Throws an `ApiError` if the text ends within one. */
+  /**
+   * Call it after the last chunk. Returns a remaining part, such as a last line without a line break. Throws an
+   * `ApiError` if the text ends inside a JSON list or object.
+   */
   end(): TextPart[];
 }
 
-/** Lines end with LF or CRLF. Empty ones count, but are left out. */
+/** Divides a text into lines, which end with LF or CRLF. Blank lines get a number, but are not returned. */
 export class Lines implements TextDivider {
   private rest = "";
   private number: number;

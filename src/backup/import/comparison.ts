@@ -115,7 +115,7 @@ export class Comparison {
   private readonly readBack = new ReadBack();
   private readonly startMs: number;
 
-  /** @param startMs when the request began to write. A key whose lifetime is shorter than the time since may be missing */
+  /** @param startMs when the request began to write. A key may be missing if its lifetime has run out since then */
   constructor(startMs: number) {
     this.startMs = startMs;
   }

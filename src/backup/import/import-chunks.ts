@@ -13,8 +13,8 @@ export interface ImportedEntry extends Entry {
   /** Whether it is written to the key and the group that it comes from. */
   readonly isInPlace: boolean;
   /**
-   * What the existing key already has of this entry: everything, so that it is not written, or its lease. If this is
-   * missing, the key is written as a new one would be.
+   * What can stay of the key that the group already has. With `all`, the key equals this entry and is not written. With
+   * `lease`, it is written but keeps its lease. If the field is missing, the key is written like a new key.
    */
   readonly keeps?: "all" | "lease";
 }
@@ -23,7 +23,9 @@ export interface ImportedEntry extends Entry {
 export interface ImportCounts {
   created: number;
   replaced: number;
-  /** Keys that `ifAbsent` or an entry without a value left as they were. */
+  /**
+   * Existing keys that were left unchanged, because of the option `ifAbsent` or because the dump has no value for them.
+   */
   skipped: number;
   /** Keys that are left out because their lifetime had ended, or is unknown. */
   expired: number;

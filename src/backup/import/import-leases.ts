@@ -31,7 +31,7 @@ export class ImportLeases {
   private readonly cluster: ClusterClient;
   private readonly target: Target;
   private readonly once: IdempotencyKey;
-  /** The new ids by `nameOf`. */
+  /** The id of the new lease for each lease of the dump. The map's keys come from `nameOf`. */
   private readonly granted = new Map<string, LeaseId>();
   /**
    * The leases that were first granted for the chunks that are being written, each with the number of its grants so
@@ -52,9 +52,10 @@ export class ImportLeases {
   }
 
   /**
-   * Throws if an earlier request with this idempotency key had another `lease_ttl`. The store would notice that if it
-   * were part of each chunk's fingerprint, the hash by which it recognizes a reused key. But those must stay as in
-   * releases before 0.3.0. So this sends an empty command with a key of its own, whose fingerprint is the TTL.
+   * Throws if an earlier request with this idempotency key had another `lease_ttl`. The store detects a reused key by
+   * the command's fingerprint, a hash. The TTL can't be added to the fingerprints of the chunks, because they must stay
+   * as in releases before 0.3.0. So this sends an empty command with an idempotency key of its own, whose fingerprint
+   * is the hash of the TTL.
    */
   async requireSameTtl(leaseTtlMs: number | null): Promise<void> {
     if (this.isTtlChecked) return;
@@ -73,8 +74,8 @@ export class ImportLeases {
   }
 
   /**
-   * Runs the write of some chunks. If that is refused, revokes their leases that have no keys: they would count towards the
-   * caller's quota.
+   * Runs `write`, which writes some chunks. If it is refused, this revokes the leases that were granted for those
+   * chunks and have no keys, because they would count towards the caller's quota.
    */
   async during(write: () => Promise<void>): Promise<void> {
     this.recent.clear();
@@ -87,8 +88,8 @@ export class ImportLeases {
   }
 
   /**
-   * Revokes the recent leases that have no keys. `spared` covers all keys, so the store refuses to revoke a lease that
-   * has any. Nodes before 0.3.0 refuse the command in any case.
+   * Revokes the `recent` leases that have no keys. The store refuses to revoke a lease that has a key in the ranges of
+   * `spared`, which here cover all keys. Nodes before 0.3.0 refuse the command in any case.
    */
   private async revokeUnused(): Promise<void> {
     const spared = [[bytesFromLatin1(wholeKeyRange.from), bytesFromLatin1(wholeKeyRange.to)] as const];

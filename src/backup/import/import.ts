@@ -45,8 +45,12 @@ export interface ImportOptions {
   readonly dryRun: boolean;
   /** Whether the group does not exist. A dry run then calls no node, because that would create it. */
   readonly isTargetMissing?: boolean;
-  /** The time to live of leases whose dump does not say it. Null: their keys are left out. */
+  /**
+   * The TTL for leases whose remaining time the dump does not state. If it is null, the keys of such leases are left
+   * out.
+   */
   readonly leaseTtlMs: number | null;
+  /** The idempotency key of the whole import. */
   readonly once: IdempotencyKey;
   /** Whether an earlier request may have had the same idempotency key. */
   readonly mayRepeat: boolean;
@@ -78,9 +82,12 @@ export class Importer {
   readonly counts: ImportCounts = { created: 0, replaced: 0, skipped: 0, expired: 0, deleted: 0 };
   /** The number of keys with a final outcome. */
   done = 0;
-  /** The number of those that an earlier request has handled. */
+  /** How many of the `done` keys an earlier request with the same idempotency key has handled. */
   remembered = 0;
-  /** The number of private keys that are neither written nor compared, such as those of running calls. */
+  /**
+   * The number of the store's own keys below `_raft/` that are neither written nor compared, such as those of running
+   * calls.
+   */
   omitted = 0;
   position: Position | undefined;
   private readonly cluster: ClusterClient;

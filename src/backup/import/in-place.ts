@@ -53,8 +53,8 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
 }
 
 /**
- * Returns the revision at which a lease was granted. Returns 0 if that is unknown, as for a lease or for nodes from
- * before 0.3.0.
+ * Returns the revision at which a lease was granted. Returns 0 if that is unknown, for example because the lease was
+ * granted before release 0.3.0, or the nodes still run such a release.
  */
 async function readGrantRevision(store: StoreClient, id: LeaseId): Promise<number> {
   const grant = await tryQuery(store.ask, { kind: "leaseGrant", id });
@@ -67,7 +67,10 @@ function keptPart(item: Item, entry: Entry): ImportedEntry["keeps"] {
   return item.lease === noLease ? undefined : "lease";
 }
 
-/** A dump does not name the lease of a single key, so only the revision shows that it is the same one. */
+/**
+ * Whether the existing key still has the entry's lease, or neither has a lease. If a key has a TTL of its own, the dump
+ * does not name its lease. Only an unchanged revision then shows that the lease is the same.
+ */
 function hasLifetime({ lease, modRevision }: Item, { lifetime, revision }: Entry): boolean {
   if (lifetime === null) return lease === noLease;
   return lifetime.lease === null ? lease !== noLease && modRevision === revision : lease === lifetime.lease;

@@ -17,23 +17,27 @@ import { RowHash } from "../../sql/row-hash.ts";
 interface Part {
   readonly first: Uint8Array;
   readonly last: Uint8Array;
-  /** A hash of each key in the upper half, and of the key with its revision in the lower one. */
+  /**
+   * One number for each key. Its upper 32 bits are a hash of the key, and its lower 32 bits a hash of the key with its
+   * revision.
+   */
   marks: BigUint64Array;
 }
 
-/** The dump is gone by the end of its import, so this keeps eight bytes of each key. */
+/** Remembers eight bytes for each compared key, because the dump is no longer in memory when its import ends. */
 export class ReadBack {
   private readonly parts: Part[] = [];
 
   /**
-   * @param keys all keys of a call to the leader
-   * @param lasting the items among them that are as they should be, and have to stay so
+   * @param keys all keys that the import has sent in one call to the leader
+   * @param lasting the items of those keys that match the dump, and must still be unchanged when the import ends
    */
   add(keys: readonly Uint8Array[], lasting: readonly Item[]): void {
     const sorted = keys.toSorted(compareBytes);
     const [first, last] = [sorted[0], sorted.at(-1)];
     if (first === undefined || last === undefined) return;
-    // In joined exports, later lines replace earlier ones on purpose.
+    // A file may join several exports, whose later lines replace earlier ones on purpose. So the earlier marks of these
+    // keys are removed.
     const earlier = this.parts.filter(
       (part) => compareBytes(first, part.last) <= 0 && compareBytes(part.first, last) <= 0,
     );

@@ -20,7 +20,10 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
-  /** The prefixes of the private keys that belong to `only` (`companionPrefixes`), if those keys are selected too. */
+  /**
+   * The store keeps keys of its own below `_raft/` that belong to a user's prefix, called companions. If the companions
+   * of `only` are selected too, these are their prefixes (`companionPrefixes`).
+   */
   readonly companions?: readonly Uint8Array[];
   /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
@@ -79,7 +82,9 @@ export class BackupState {
     return state;
   }
 
-  /** The entries of an object that no later one replaces. Over all objects, each key comes once. */
+  /**
+   * Yields the entries of one bucket object that no later change replaces. Over all objects, each key is yielded once.
+   */
   async *entriesOf(object: string): AsyncGenerator<DumpedEntry[], void> {
     const isLast = ({ key, value, revision }: DumpedEntry): boolean => {
       const last = this.changed.get(latin1FromBytes(key));

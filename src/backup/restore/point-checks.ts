@@ -80,8 +80,9 @@ export async function requireMoment(
 }
 
 /**
- * Checks the use of a backup that another deployment has made, which can be of an unrelated group. That deployment may
- * still run a group of this name that was deleted here, or may have deleted the group that still runs here.
+ * Throws if the caller may not restore a backup that another deployment has made. Such a backup can be of an unrelated
+ * group with the same name. The other deployment may still run a group that was deleted here, or may have deleted the
+ * group that still runs here.
  */
 export async function refuseForeign(
   archive: Archive,
@@ -99,7 +100,10 @@ export async function refuseForeign(
   throw new ApiError("invalid_parameter", `${cause} ${advice}`);
 }
 
-/** Throws for a backup whose later changes could not be recorded, unless it is of another history. */
+/**
+ * Called if the changes since a backup could not be recorded. Throws an error that says the history was compacted,
+ * unless the group has no later revision or the backup is of a lost group with the same name.
+ */
 async function refuseCompacted(
   { cluster, target }: StoreClient,
   archive: Archive,

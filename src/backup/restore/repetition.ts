@@ -13,6 +13,7 @@ import type { Archive } from "../archive/archive.ts";
 import { hasState, type Moment } from "../archive/backup.ts";
 import type { RestoreRequest } from "./request.ts";
 
+/** The record that a restore keeps in its target group until it has finished. */
 type Unfinished = StoredRecord<"unfinished">;
 
 /** The ways in which a restore can treat the keys of its target. */
@@ -27,9 +28,10 @@ function digestWith({ from, choices: { only, prefix } }: RestoreRequest, ...rest
 }
 
 /**
- * Returns the digest that a record has in `command`. Records are kept in reused slots. A release that does not know
- * `command` overwrites the other fields of a slot, and leaves that one as it was. So the digest also covers `request`
- * and `revision`, and an outdated one no longer matches.
+ * Returns the digest for a record's field `command`, which identifies the mode of the restore. Records are stored in
+ * slots that are reused. If a release that does not know `command` reuses a slot, it overwrites the other fields and
+ * leaves the old `command`. So the digest also covers the fields `request` and `revision`, and a leftover digest no
+ * longer matches them.
  */
 function commandOf(one: RestoreRequest, { request, revision }: Pick<Unfinished, "request" | "revision">): number {
   return digestWith(one, one.choices.exact, one.choices.ifAbsent, request, revision);
@@ -45,8 +47,9 @@ export function identityOf(
 }
 
 /**
- * Returns the request with the mode of the record's restore, or null if that has another source or other prefixes. A record of
- * an earlier release has no mode.
+ * Returns `request` with the mode (one of `modes`) in which the recorded restore was begun. Returns null if that
+ * restore had another source or other prefixes. A record of an earlier release has no mode, so a matching `request` is
+ * returned unchanged.
  */
 function begunAs(record: Unfinished, request: RestoreRequest): RestoreRequest | null {
   const variants = modes.map((mode) => ({ ...request, choices: { ...request.choices, ...mode } }));
@@ -54,7 +57,10 @@ function begunAs(record: Unfinished, request: RestoreRequest): RestoreRequest | 
   return begun ?? (identityOf(request, record.revision).request === record.request ? request : null);
 }
 
-/** Whether the request is the record's, or writes the same state and replaces or deletes at least the same keys. */
+/**
+ * Whether `request` completes the recorded restore. It does if it is the same request, or if it writes the same state
+ * and replaces or deletes at least the same keys.
+ */
 export function isFinishedBy(record: Unfinished, request: RestoreRequest, { revision }: Moment): boolean {
   const begun = begunAs(record, request);
   if (begun === null) return false;
@@ -94,7 +100,10 @@ function stateOf({ revision, timeMs }: Omit<Moment, "backup">): string {
   return `revision ${revision} from ${new Date(timeMs).toISOString()}`;
 }
 
-/** raftctl turns this text into its own command. */
+/**
+ * Returns the HTTP request that restores `state`, for the advice in an error. raftctl converts this text into its own
+ * command.
+ */
 function textOf({ from, into, choices }: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
   const { only, prefix, exact, allowsEmpty, ifAbsent, leaseTtlMs, dryRun } = choices;
   const parameters = {

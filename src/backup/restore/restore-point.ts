@@ -12,9 +12,9 @@ import type { Archive } from "../archive/archive.ts";
 import { type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "../archive/backup.ts";
 
 /**
- * The recorded time of a change can be later than its real time, as after an election. A restore to a time may then
- * miss that change. If the change may be more than this before the wanted time, the restore reports the earlier time
- * that is certain.
+ * The recorded time of a change can be later than its real time, for example after an election. A restore to 12:00 may
+ * then omit a change that was made before 12:00. If that change may be more than this much earlier, the restore does
+ * not report 12:00, but the earlier time up to which its state is certain.
  */
 const toleratedMs = 5000;
 
@@ -35,10 +35,10 @@ export function hasRevision(backup: Backup, revision: number): boolean {
 }
 
 /**
- * Null if no backup has the state. For a time after the last backup of a history it is the last state of that backup, with
- * its own time.
+ * Returns the wanted state, or null if no backup has it. If the wanted time is after the last backup of a history, it
+ * returns that backup's last state, with the time of that state.
  *
- * @param backups the complete ones, the newest first
+ * @param backups the complete backups, the newest first
  */
 export async function findMoment(
   archive: Archive,
@@ -51,7 +51,7 @@ export async function findMoment(
   if (backup === undefined) return null;
   const last = lastOf(backup);
   if (timeMs < last.timeMs) return await stateAt(archive, backup, timeMs);
-  // 0.2.0 has not marked the beginning of a history.
+  // Release 0.2.0 did not set `beginsHistory`, so a lower revision also counts as the start of a new history.
   const hasEnded = next === undefined || next.beginsHistory || next.revision < last.revision;
   if (hasEnded) return { backup, revision: last.revision, timeMs: last.timeMs };
   if (timeMs === last.timeMs || next.revision === last.revision) return { backup, revision: last.revision, timeMs };

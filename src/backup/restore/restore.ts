@@ -30,7 +30,7 @@ import { Importer, type ImportOptions, requireClient } from "../import/import.ts
 import type { ImportCounts } from "../import/import-chunks.ts";
 
 export interface RestoreOptions extends Selection, Pick<ImportOptions, "isTargetMissing"> {
-  /** Replaces `only` in the keys. */
+  /** The prefix that the restored keys get in place of `only`, the prefix that selects them in the backup. */
   readonly prefix: Uint8Array;
   readonly ifAbsent: boolean;
   /** Deletes the keys below the prefix that the state does not have. */
@@ -60,7 +60,10 @@ export interface RestoreResult extends ImportCounts {
 /** A key as the state has it and as the group has it. Null where it is missing. */
 type Pair = readonly [Expected, Item | null] | readonly [null, Item];
 
-/** R2 takes one write a second to an object. */
+/**
+ * The interval at which the progress of the restore is stored in the bucket. R2 accepts one write a second to an
+ * object.
+ */
 const progressEveryMs = 3000;
 
 export class Restore {
@@ -72,7 +75,7 @@ export class Restore {
   /** A key that was written after this revision is never deleted, so that a late repetition deletes nothing. */
   private targetRevision = 0;
   private isChecked = false;
-  /** See `run`. Null once it was called. */
+  /** The callback that `run` was given, to be called before the first change of a key. Null once it was called. */
   private beforeWrites: (() => Promise<unknown>) | null = null;
 
   constructor(store: StoreClient, archive: Archive, state: BackupState, options: RestoreOptions) {

@@ -29,9 +29,11 @@ export class MomentLeases {
   private readonly leases = new Map<string, Terms>();
   /** The terms at the first change of a key after the moment. */
   private readonly replaced = new Map<KeyText, Terms>();
+  /** Whether the bucket still has all renewals up to the moment. If not, each key gets its full TTL. */
   private readonly isIntact: boolean;
   /**
-   * The reading of the clocks whose lag applies to the moment. Recorded expiries are converted to this lag (`moved`).
+   * The backup's record of how far the cluster time lagged at the restored moment. `moved` converts recorded expiries
+   * to this lag.
    */
   private readonly reading: Reading;
 
@@ -65,14 +67,20 @@ export class MomentLeases {
     return found;
   }
 
-  /** An entry of an object, with its terms as `add` and `leftMsOf` need them. */
+  /**
+   * Returns the entry with its expiry converted from the lag of `object`, the file that it was read from, to the lag of
+   * the moment. `add` and `leftMsOf` expect entries in this form.
+   */
   aligned<Kind extends Entry>(entry: Kind, object: Reading): Kind {
     const { lifetime } = entry;
     if (lifetime?.terms === undefined) return entry;
     return { ...entry, lifetime: { ...lifetime, terms: this.moved(lifetime.terms, object) } };
   }
 
-  /** Takes a change up to the moment, whose terms also hold for the other keys of its lease. */
+  /**
+   * Records the terms in a change that was made up to the moment, because they also apply to the other keys of its
+   * lease.
+   */
   add({ lifetime }: Entry): void {
     if (lifetime?.terms !== undefined && lifetime.lease !== null) this.learn(lifetime.lease, lifetime.terms);
   }

@@ -40,19 +40,23 @@ const overtaken =
   "A group was deleted or a token was revoked during this request. Retry the request, and it will skip that group or token.";
 
 /**
- * A restore of the system group does not roll back the groups that its directory describes. So the directory's keys are
- * merged instead of written. The backup's rights in a group that was deleted since are left out.
+ * Adapts the entries of one restore or import of the system group. Such a restore does not roll back the other groups,
+ * so the keys of the directory are merged instead of overwritten. Saved rights in a group that has since been deleted
+ * are left out.
  */
 export class SystemRestore {
   private readonly store: StoreClient;
   private readonly saved = new Map<string, GroupEntry>();
   private current = new Map<string, GroupEntry>();
   private readonly revoked = new Set<string>();
-  /** For each group in which the backup grants something: whether its nodes or the bucket show that it was deleted. */
+  /**
+   * For each group in which a saved token or user has rights: whether the group's nodes or the bucket show that it was
+   * deleted.
+   */
   private readonly hasSuccessor = new Map<string, boolean>();
   /**
-   * The tokens that would lose a group, but currently exist exactly as they were saved. A deletion of that group would
-   * have changed them, so they are left as they are.
+   * The tokens whose rights in a group would be withheld, but whose current record equals the saved one. A deletion of
+   * that group would have changed the record, so these tokens keep their rights.
    */
   private readonly unchanged = new Set<string>();
   /** The groups whose rights are not restored. */
@@ -65,22 +69,22 @@ export class SystemRestore {
     this.store = store;
   }
 
-  /** Null for other groups. */
+  /** Returns null unless the target is the system group. */
   static of(store: StoreClient, renamesKeys: boolean): SystemRestore | null {
     if (store.target.group !== systemGroup) return null;
     if (renamesKeys) throw new ApiError("invalid_parameter", "prefix can't be used for the system group.");
     return new SystemRestore(store);
   }
 
-  /** Takes the directory of the backup from its entries. */
+  /** Collects the backup's directory of groups from its entries, in `saved`. */
   read(entries: readonly Entry[]): void {
     for (const { key, value } of entries) if (addToEntries(this.saved, key, value)) this.isSettled = false;
   }
 
   /**
-   * Compares the directory with what `read` has taken.
+   * Reads the current directory, and updates the groups for which the saved directory has a later creation or deletion.
    *
-   * @param merged the prefix of the keys to merge into the directory. Null for none
+   * @param merged the prefix of the directory's keys that may be updated. If it is null, nothing is updated
    */
   async settle(merged: Uint8Array | null): Promise<void> {
     if (this.isSettled) return;
@@ -111,7 +115,8 @@ export class SystemRestore {
       throw new ApiError("invalid_body", `${systemGroup} accepts only its own exports.`);
     }
     for (const { source } of entries) {
-      // The directory of one export would vouch for the tokens and users of another.
+      // Tokens and users are checked against the directory that was saved with them, which must not come from another
+      // export.
       if ((this.first ??= { source }).source === source) continue;
       throw new ApiError("invalid_body", `The file has several exports of ${systemGroup}. Import each by itself.`);
     }

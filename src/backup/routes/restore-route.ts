@@ -40,7 +40,10 @@ const identifying = [
   "dry_run",
 ];
 
-/** workerd reports a closed connection only at the next write of the response (2026-12). */
+/**
+ * The interval of the comments on the event stream. It is short, because workerd reports a closed connection only at
+ * the next write of the response (2026-12).
+ */
 const disconnectCheckMs = 250;
 
 /** @param registrar lists the groups that a restore creates */
@@ -84,7 +87,10 @@ function parseRestore({ c, request, headers, target: from, parameters }: GroupRe
   return { from, into, wanted, choices, former, once, identity };
 }
 
-/** The caller may have taken `into` for the name of both groups. */
+/**
+ * The error for `exact=true` on a path without a group. The source would be the default group, although the caller may
+ * believe that `into` names both the source and the target.
+ */
 function unnamedSource(into: string): ApiError {
   const advice = `To roll ${into} back, use /v1/groups/${into}/restore. To replace it, use /v1/groups/default/restore.`;
   return new ApiError("invalid_parameter", `With exact=true, the path must name the source group. ${advice}`);

@@ -60,13 +60,16 @@ async function exportKeys({ cluster, request, target, parameters }: GroupRequest
 
 const gzip = /(?:^|[\s,])gzip\s*(?:;\s*q=(?!0(?:\.0*)?\s*(?:,|$))[\d.]+\s*)?(?:,|$)/i;
 
-/** Cloudflare replaces the header with what it accepts itself, and keeps what the client has sent in `cf`. */
+/**
+ * Whether the client accepts gzip. Cloudflare replaces `Accept-Encoding` with the encodings that it accepts itself, and
+ * keeps the client's header in `cf`.
+ */
 function acceptsGzip({ cf, headers }: Request): boolean {
   const accepted = cf === undefined ? headers.get("accept-encoding") : cf["clientAcceptEncoding"];
   return typeof accepted === "string" && gzip.test(accepted);
 }
 
-/** Reads on only when the client has taken what was sent. */
+/** Returns a stream that reads the next chunk only when the client has taken the earlier ones. */
 function streamOf(chunks: AsyncGenerator<Uint8Array, void>): ReadableStream<Uint8Array> {
   return new ReadableStream({
     async pull(controller) {
