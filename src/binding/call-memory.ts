@@ -24,12 +24,13 @@ import { pause } from "../support/time.ts";
 
 /** The memory of one item as an object with its own byte arrays, not counting their content. */
 const entryBytes = 600;
-/** A result takes no share up to this size, which is more than 100 keys have. */
+/** A result up to this size needs no share. That covers a result with 100 short keys. */
 const freeBytes = 4 * smallBytes;
 
 /**
- * Arguments up to this size, which is enough for two keys and some options, count with all their later copies as soon
- * as the call begins. A call with longer arguments waits for the memory of the copies in `withMemoryFor`.
+ * A call later makes several copies of its arguments. For arguments up to this size, which is enough for two keys and
+ * some options, those copies are counted as soon as the call begins. A call with longer arguments waits for the memory
+ * of the copies in `withMemoryFor`.
  */
 const maxShortContentBytes = 6000;
 /** The estimated bytes for each character of an argument that has arrived. V8 uses either one or two. */
@@ -37,7 +38,10 @@ const arrivedCopies = 1.5;
 /** The most that the arguments of one call count as, so that any call fits into an isolate that is otherwise idle. */
 const maxArgumentsBytes = memoryLimitBytes / 2;
 
-/** What arguments add to an open call. Their objects exist twice: as they arrived, and with the names of the REST API. */
+/**
+ * Returns the memory that the arguments add to an open call. Their objects count twice, because the options are copied
+ * with the field names of the REST API.
+ */
 function argumentsBytes(given: readonly unknown[]): number {
   const { bytes, shapeBytes, isExcessive } = measure(given);
   if (isExcessive) {

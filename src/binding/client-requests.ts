@@ -47,7 +47,7 @@ export async function serveClient(
  * wait longer.
  */
 function withTimeout(request: Request, timeoutMs: number): Request {
-  // As in the client, the rest of the time is for the response.
+  // As in the client, a tenth of the time is left for the response to arrive.
   const maxMs = Math.ceil(timeoutMs * 0.9);
   const url = request.url.replace(/(?<=[?&]timeout=)\d+(?=ms)/, (given) => String(Math.min(Number(given), maxMs)));
   return new Request(url, request);

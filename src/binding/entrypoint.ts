@@ -105,7 +105,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     return this.#call([from, to, options], (store) => writing.copy(store, false, from, to, options));
   }
 
-  /** As `copy`, and deletes each key with the put of its copy. */
+  /** Like `copy`, but deletes each key in the same transaction that writes its copy. */
   move(from: types.CopySource, to: types.Bytes, options: types.MoveOptions = {}): Promise<types.CopyResult> {
     return this.#call([from, to, options], (store) => writing.copy(store, true, from, to, options));
   }

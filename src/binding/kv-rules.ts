@@ -71,7 +71,9 @@ export function nameBytes(method: string, name: string): Uint8Array {
   return shortBytes(method, name);
 }
 
-/** Checks the length only. A prefix needs no other check. */
+/**
+ * Encodes a key name or a prefix, and checks that it is valid Unicode and not too long. A prefix needs no other check.
+ */
 export function shortBytes(method: string, name: string): Uint8Array {
   const bytes = encoder.encode(name);
   if (!name.isWellFormed()) throw complain(method, 400, "Could not URL-decode key name");
@@ -94,7 +96,10 @@ export function manyNames(wanted: readonly unknown[]): readonly string[] {
   return names;
 }
 
-/** Returns the type. `cacheTtl` is checked but has no effect, because each read returns the latest write. */
+/**
+ * Returns the type in which `get` is to return the value, such as `text` or `json`. `cacheTtl` is checked but has no
+ * effect, because each read returns the latest write.
+ */
 export function typeIn(options: GetOptions): string {
   if (typeof options === "string") return modest(options);
   const { type, cacheTtl } = options ?? {};

@@ -15,7 +15,7 @@ import { bytesFrom } from "./bytes.ts";
 
 /** Longer names are not translated. No valid field has one, and the translation takes memory for each letter. */
 const maxNameLength = 100;
-/** More than the deepest transaction has. */
+/** The deepest nesting of an argument. It is above that of the deepest valid transaction. */
 const maxLevels = 500;
 /** Fields whose values are names of fields. */
 const fieldsWithNames: readonly string[] = ["target", "sort"];
@@ -32,9 +32,10 @@ const restNames: ReadonlyMap<string, string> = new Map([
 const callerNames: ReadonlyMap<string, string> = new Map(Array.from(restNames, ([name, rest]) => [rest, name]));
 
 /**
- * Renames all fields, nested ones too, except in `metadata`: that is the caller's own JSON.
+ * Returns a copy of the argument with the REST API's names for all fields, including nested ones. The content of
+ * `metadata` is not renamed, because it is the caller's own JSON.
  *
- * @param excess the error for more values than a body can have
+ * @param excess the code of the error if the argument has too many values or levels
  */
 export function toRestNames(
   argument: unknown,
@@ -86,7 +87,10 @@ export function withOptions<Options extends object>(options: Options, more: obje
   return (bytesFrom(options)?.length ?? 0) > 0 ? options : { ...options, ...more };
 }
 
-/** As in the client, a key with `ttlMs: Infinity` has no TTL. A lease or a lock must have one, so only writes of keys call this. */
+/**
+ * Removes `ttlMs: Infinity` from the options. As in the client, it means that the key has no TTL. Leases and locks must
+ * have a TTL, so only writes of keys call this.
+ */
 export function withoutEndlessTtl(options: unknown): unknown {
   if ((options as { readonly ttlMs?: unknown } | null)?.ttlMs !== Infinity) return options;
   const { ttlMs: _, ...rest } = options as { readonly ttlMs: number };

@@ -1,4 +1,4 @@
-/** Watches for other Workers. */
+/** Implements the RPC method `watch` of the entrypoint `Raft`, by which another Worker follows the changes of keys. */
 
 import { spanFields } from "../api/openapi/txn.ts";
 import { RpcTarget } from "cloudflare:workers";
