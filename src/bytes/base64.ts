@@ -80,8 +80,8 @@ function inUrlAlphabet(text: string): string {
 }
 
 /**
- * Whether the unused bits of the last character are zero. Encoders write them so, and any other text is plain text or
- * was truncated.
+ * Whether the unused bits of the last character are zero. Encoders set them to zero, so a text that fails this check is
+ * not base64, or was truncated.
  */
 function endsWithByte(text: string): boolean {
   const rest = text.length % 4;

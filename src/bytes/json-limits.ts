@@ -16,7 +16,10 @@ import { stringEnd } from "./repeated-name.ts";
 export const maxJsonValues = 200_000;
 /** A number of so many digits may become a bigint, and counts as several values because that takes longer. */
 const [longDigits, valuesPerLong] = [16, 4];
-/** A member with a name such as "34" can give its object a list of that length, so it counts as further values. */
+/**
+ * For a member with a numeric name such as "34", V8 may allocate an array of that length. So such a member counts as
+ * this many further values.
+ */
 const valuesPerNumbered = 5;
 const numberedName = /"(?:(?:\\u003)?\d){1,10}"[ \t\r\n]*:/g;
 /**
@@ -39,8 +42,8 @@ const maxNames = 10_000;
 /** Metadata with more values than this exceeds its limit of bytes, whichever values they are. */
 const maxMetadataValues = 1024;
 /**
- * Such metadata is refused here only in a text with more values than this. A smaller text is parsed quickly, and then
- * gets the error that names its field.
+ * Metadata above `maxMetadataValues` is refused here only if the whole text has more values than this. A smaller text
+ * is quick to parse, and the later validation then gives an error that names the field.
  */
 const fewValues = 20_000;
 
@@ -105,10 +108,16 @@ function numberedValues(text: string): number {
   return values;
 }
 
-/** An empty object or list with the reference to it, or the hidden class that a member can add. */
+/**
+ * The estimated memory of an empty object or list with the reference to it. It also stands for the hidden class that V8
+ * may create for a member.
+ */
 const bytesPerObject = 64;
 
-/** About how much memory the objects, lists and members of a text take when it is parsed. Their marks within strings count, too. */
+/**
+ * Estimates the memory that the objects, lists and members of a text take once it is parsed. It counts the characters
+ * `{`, `[` and `:`, including those within strings.
+ */
 export function objectBytes(text: string): number {
   return Math.min(maxJsonValues, numberedValues(text) + countMarks(text, "{[:", maxJsonValues)) * bytesPerObject;
 }

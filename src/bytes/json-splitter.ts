@@ -36,8 +36,9 @@ export abstract class JsonSplitter {
   private isInString = false;
 
   /**
-   * Called for each character outside of strings and for opening quotes, but within a value only for brackets, braces and commas.
-   * `depth` is the one after the character.
+   * Between values, this is called for each character outside of strings, and for each opening quote. Within an open
+   * value, it is called only for the brackets, braces and commas outside of strings. `depth` already includes the
+   * effect of the character.
    */
   protected abstract visit(code: number, nesting: Nesting): void;
 

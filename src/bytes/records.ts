@@ -18,10 +18,15 @@ const encoder = new TextEncoder();
 const shortLength = 256;
 const lengthBytes = 4;
 const sharedBytes = 8192;
-/** The most bytes of a record in a shared buffer, which lives as long as its records. */
+/**
+ * A record with a larger capacity gets a buffer of its own. A shared buffer stays in memory as long as any of its
+ * records does.
+ */
 const maxSharedRecordBytes = 1024;
 
-/** To allocate a buffer takes ten times as long as to write a short record. So short records share one. */
+/**
+ * The buffer that short records share, because allocating a buffer takes ten times as long as writing a short record.
+ */
 let shared = allocate(sharedBytes);
 
 export class ByteWriter {
@@ -112,7 +117,7 @@ export class ByteWriter {
   text(text: string): this {
     if (text.length > shortLength) return this.bytes(encoder.encode(text));
     if (this.u32(text.length).ascii(text)) return this;
-    // In UTF-8 it is longer.
+    // The text is not ASCII, so it has more bytes than characters, and the length must be written again.
     this.at -= lengthBytes;
     return this.bytes(encoder.encode(text));
   }
