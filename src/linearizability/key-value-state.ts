@@ -29,7 +29,7 @@ export interface KeyValueState {
   readonly gap: Gap | null;
 }
 
-/** Returns how many revisions between two (exclusive) may belong to unanswered writes. */
+/** Returns how many revisions between `above` and `below` (both exclusive) may belong to unanswered writes. */
 export type Gap = (above: number, below: number) => number;
 
 /** @param gap for a store that uses all revisions in sequence */
@@ -62,10 +62,10 @@ export function tell(state: KeyValueState, key: string, revision: number): KeyVa
 }
 
 /**
- * Returns the state after a write of several keys at one revision, null if that is unknown. Returns null if the write
- * is impossible.
+ * Returns the state after a write of several keys at one revision, or null if the write is impossible.
  *
  * @param values the new values; null deletes the key
+ * @param revision null if the write's revision is unknown
  */
 export function write(
   state: KeyValueState,
@@ -107,7 +107,7 @@ export function describeState({ writes }: KeyValueState): string {
   return told.length === 0 ? "nothing is stored" : told.sort().join(", ");
 }
 
-/** A write with an unknown revision before or after the given one. */
+/** Narrows the bounds of an open write, given that it took effect before or after the write with `revision`. */
 function between(open: Write, revision: number, isBefore: boolean): Write {
   return isBefore
     ? { ...open, below: Math.min(open.below, revision) }

@@ -41,7 +41,10 @@ export interface Placed<State, Call, Answer> {
 export interface SearchResult<State, Call, Answer> {
   readonly verdict: "linearizable" | "violated" | "gave up";
   readonly configurations: number;
-  /** The point where a violated history cannot continue; null for others, and unless requested. */
+  /**
+   * The point where a violated history cannot continue. Null for other verdicts, and if `run` was called without
+   * `explain`.
+   */
   readonly deepest: Deepest<State, Call, Answer> | null;
 }
 
@@ -57,7 +60,10 @@ interface Move<State> {
 
 interface Frame<State> {
   readonly state: State;
-  /** The state before the last step if that was an unknown operation. The next operation must depend on it. */
+  /**
+   * If the last step was an unknown operation, this is the state without that step. The next operation must depend on
+   * the unknown one.
+   */
   readonly without: State | null;
   readonly moves: Move<State>[];
   /** The next operation must have been invoked before this time. */

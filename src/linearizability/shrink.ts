@@ -31,7 +31,10 @@ export function shrink<State, Call, Answer>(
   return withoutObservers(model, prefix, isStillViolated);
 }
 
-/** A linearizable history is linearizable up to any time, so the violation begins at one moment. */
+/**
+ * Returns the history up to the earliest time at which it is violated. A binary search finds that time, because every
+ * prefix of a linearizable history is linearizable.
+ */
 function shortestPrefix<Call, Answer>(
   operations: readonly Operation<Call, Answer>[],
   isViolated: (history: readonly Operation<Call, Answer>[]) => boolean,
