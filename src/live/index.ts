@@ -53,8 +53,8 @@ const responseTimeoutMs = 60_000;
 const checkIntervalMs = 15_000;
 const maxMessageLength = 65_536;
 /**
- * The most messages that are sent without a response. Further ones wait in the client, because an outage can pile them
- * up, and a node closes a connection with twice as many.
+ * At most this many sent messages may be waiting for their responses. Further messages stay in the client, because an
+ * outage can pile them up, and a node closes a connection that has twice as many.
  */
 const maxUnanswered = 500;
 const firstPauseMs = 200;
@@ -97,7 +97,7 @@ export class LiveConnection {
   /** The number of the last message from the object. Null before the first state. */
   private seen: number | null = null;
   private sent = 0;
-  /** The id of the last message that the present socket has taken. */
+  /** The id of the last message that was written to the current socket. */
   private written = 0;
   private readonly pending = new Map<number, PendingMessage>();
   private readonly topics = new Map<string, Map<string, Connection>>();
