@@ -77,7 +77,7 @@ export async function readCfProject(file: string, mode = "development"): Promise
   return { worker, classes, crons, files: [file, ...dependencies, ...files] };
 }
 
-/** The package is a dependency of `cf`, and has no entry that `require` can resolve. */
+/** Imports `@cloudflare/config`. That package is a dependency of `cf`, and has no entry that `require` can resolve. */
 async function importLoader(path: string): Promise<Loader> {
   const cf = findCf(path);
   const manifest =

@@ -84,7 +84,10 @@ export function variablesOf(project: Project, { network, regions, token }: Emula
   };
 }
 
-/** An export by name takes precedence over `export *`, so the wrapped class replaces the project's. */
+/**
+ * Returns the source of the generated entry module. An export by name takes precedence over `export *`, so the wrapped
+ * node class replaces the project's own.
+ */
 function entryOf(project: Project, path: string, { network, clock = false }: Emulation): string {
   const wrappers = JSON.stringify(shippedModule(network ? "emulator/network/worker" : "emulator/live/index"));
   const main = JSON.stringify(resolve(path, project.worker.entry));
@@ -103,7 +106,10 @@ export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} 
 `;
 }
 
-/** The clock loads after the network, whose time it shifts, and before the project's modules, which may keep `Date.now`. */
+/**
+ * Returns the part of the entry module that lets a test move the clock. It must load after the emulated network, whose
+ * time it shifts, and before the project's modules, which may keep a reference to `Date.now`.
+ */
 function clockOf(bound: Readonly<Record<string, string>>): string {
   const others = [...new Set(Object.values(bound))].filter((name) => name !== bound["RAFT_NODE"]);
   return `import { addClockRoutes, classWithClock, nodeWithClock } from ${JSON.stringify(shippedModule("emulator/clock/index"))};

@@ -28,7 +28,9 @@ export interface ClusterSettings {
   readonly members?: readonly MemberSpecification[];
   /** Variables that extend or override those of wrangler.toml. */
   readonly variables?: Readonly<Record<string, unknown>>;
-  /** Whether the nodes have the timing of tests, in place of the built-in `laptop`. */
+  /**
+   * Whether the nodes use the timeouts for tests (`calm-timing.ts`) in place of the built-in timing profile `laptop`.
+   */
   readonly isCalm?: boolean;
   /** Opens V8's inspector, at the address that `inspectorUrl` returns. */
   readonly withInspector?: boolean;
@@ -47,9 +49,12 @@ export interface LocalCluster {
   readonly headers: Record<string, string>;
   /** The Worker that has the nodes. It may be another one than the main Worker. */
   readonly host: Address;
-  /** The object of a node, for calls like the Worker's. */
+  /** Returns the stub of a node's Durable Object, so that the caller can call the node as the Worker does. */
   object(node: string, group?: string): Promise<DurableObjectStub>;
-  /** The address of a Worker: a companion by its name, or the cluster's own. */
+  /**
+   * Returns the address of the Worker with this name, such as one of `Project.companions`. The default is the main
+   * Worker.
+   */
   addressOf(worker?: string): Promise<URL>;
   /** The inspector's WebSocket for the isolate of the Worker and its nodes. Throws without `withInspector`. */
   inspectorUrl(): Promise<URL>;

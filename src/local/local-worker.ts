@@ -36,13 +36,13 @@ export interface LocalWorker {
 
 export interface LocalService {
   readonly worker: string;
-  /** Missing: its default export. */
+  /** The entrypoint's name among the exports of `worker`. If it is missing, the default export is bound. */
   readonly exportName?: string;
   readonly props?: Readonly<Record<string, unknown>>;
 }
 
 interface ProcessOptions {
-  /** The folder of the objects' databases. Missing: they are lost with the process. */
+  /** The folder of the objects' databases. Without it, their data is lost when the process ends. */
   readonly statePath?: string;
   /** Called with each line that the Workers and workerd log. */
   readonly onLog?: (line: string) => void;
@@ -76,7 +76,7 @@ export async function startWorkers(
   const miniflare = new Runtime({
     host: "127.0.0.1",
     port: first?.routesAssets === true ? (first.port ?? 0) : 0,
-    // Requests have no place, because all nodes are equally near.
+    // Requests carry no location, because all nodes are equally near.
     cf: {},
     log: new Log(LogLevel.NONE),
     logRequests: false,

@@ -23,9 +23,9 @@ export interface Project {
   /** The folder from which its tools are loaded; by default this package's. */
   readonly path?: string;
   readonly worker: LocalWorker;
-  /** Other Workers in the same process. */
+  /** Further Workers that run in the same process exactly as given, without a configuration file. Tests use them. */
   readonly companions: readonly LocalWorker[];
-  /** The projects of other Workers, which this one binds. */
+  /** The Workers that this project binds and that have their own configuration files, such as a separate store. */
   readonly others?: readonly Project[];
   /** The nodes of a new group. */
   readonly members: readonly MemberSpecification[];
@@ -39,7 +39,10 @@ export interface Project {
   readonly files?: readonly string[];
   /** Whether its Worker is the one of this package. */
   readonly isShipped?: boolean;
-  /** Whether its configuration is the wrangler.toml of this package, to which new state adds the `firstVariables`. */
+  /**
+   * Whether its configuration is the wrangler.toml of this package. A new state folder then stores the extra variables
+   * that a first deployment gets (`first-variables.ts`).
+   */
   readonly hasShippedConfiguration?: boolean;
 }
 
@@ -92,7 +95,10 @@ export function findSeparateStore(file: string): string | undefined {
   return findConfiguration(join(dirname(file), "raft"));
 }
 
-/** Another Worker need not have the environment of the main one, and then runs its top level. */
+/**
+ * Returns the main Worker's `environment` if another Worker's configuration `file` can use it too. If a Wrangler file
+ * does not define that environment, returns undefined, which selects the file's top-level settings.
+ */
 export function environmentIn(file: string, environment: string | undefined): string | undefined {
   if (file.endsWith(".ts")) return environment;
   return environment !== undefined && environment in (readRaw(file, dirname(file)).env ?? {}) ? environment : undefined;

@@ -32,12 +32,12 @@ interface Mode {
   readonly isOwn?: boolean;
   /** Whether another program reads the keys of the terminal. */
   readonly sharesTerminal?: boolean;
-  /** The path of the laboratory, if the Worker serves it. */
+  /** The URL path of the console's laboratory page, if the Worker serves that page. */
   readonly labPath?: string;
 }
 
 /**
- * Returns its address when the cluster serves. Throws an `Error` with a message for the terminal.
+ * Starts the cluster, and returns its address once it serves. Throws an `Error` with a message for the terminal.
  *
  * @param build bundles the project for each start
  */
@@ -97,7 +97,10 @@ export async function serve(
   return cluster.url;
 }
 
-/** Waits without end, because a group that has lost its majority still serves stale reads and can be recovered. */
+/**
+ * Waits until the cluster has a leader. There is no timeout, because a group that has lost its majority still serves
+ * stale reads and can be recovered.
+ */
 async function untilLed(cluster: LocalCluster): Promise<void> {
   let printed = "";
   for (;;) {

@@ -66,7 +66,7 @@ export function parseStartFlags(
 export function readStartOptions(flags: StartFlags, projectPath: string): StartOptions {
   const { nodes, port = "8787", state = resolve(projectPath, ".wrangler/state/local"), token } = flags;
   const { fresh = false, regions = false, network = false, demo = false } = flags;
-  // An unset variable of a script must not open the cluster.
+  // A script may pass an unset shell variable as the token. That must not start a cluster without authentication.
   if (token?.trim() === "") throw new UsageError("--token is empty");
   return {
     nodes: nodes === undefined ? undefined : parseWithin("--nodes", nodes, 1, 9),

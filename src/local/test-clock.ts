@@ -20,7 +20,9 @@ const maxStops = 1000;
 const maxAdvanceMs = 100 * 366 * 86_400_000;
 
 export class TestClock {
-  /** Those of the Worker with the nodes, and of the main Worker if that is another one. */
+  /**
+   * The saved clocks: first that of the Worker with the nodes, then that of the main Worker if the two Workers differ.
+   */
   private states: readonly ClockState[] = [];
   private lastAdvance: Promise<unknown> = Promise.resolve();
 
@@ -44,7 +46,10 @@ export class TestClock {
     await advanced;
   }
 
-  /** Call it before the cluster stops. If a failed restart has left no cluster running, the states from before it stay. */
+  /**
+   * Saves the state of each Worker's clock, and must be called before the cluster stops. If a failed restart has left
+   * no cluster running, the states that were saved earlier are kept.
+   */
   async save(cluster: LocalCluster): Promise<void> {
     const read = async (worker: Address): Promise<ClockState> =>
       JSON.parse(await control(worker, "GET", "test-clock")) as ClockState;
@@ -71,7 +76,7 @@ async function pass(cluster: LocalCluster, ms: number): Promise<void> {
   }
 }
 
-/** Returns the time until the next timer of a replicated object. */
+/** Moves the Workers' clocks forward by `byMs`, and returns the time until the next timer of a replicated object. */
 async function jump(cluster: LocalCluster, byMs: number): Promise<number> {
   let nextInMs = Infinity;
   for (const worker of workersOf(cluster)) {

@@ -51,9 +51,11 @@ export interface TestClusterOptions {
 /** Selects a Raft group. */
 export interface GroupOptions {
   /**
-   * A group of the store or of your state machine, or the name of a replicated object. Without it, the call takes the
-   * only group that your Worker or a client has used since the start or `reset`. It takes `default` if there is none, or
-   * if `default` is among several. With several others it throws.
+   * A group of the store or of your state machine, or the name of a replicated object.
+   *
+   * The default depends on the groups that your Worker or a client has used since the start or `reset`. If exactly one
+   * was used, the call selects it. If none was used, or several that include `default`, it selects `default`. Otherwise
+   * it throws.
    */
   readonly group?: string;
   /**
