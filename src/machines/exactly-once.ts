@@ -84,7 +84,10 @@ export function exactlyOnce(sql: Sql, machine: StateMachine): StateMachine {
   return own as StateMachine;
 }
 
-/** The result of an envelope begins with a byte of `outcomes`. */
+/**
+ * Applies a command, unless `kept` has a result under the id of its envelope. For a command in an envelope, the first
+ * byte of the returned result is a value of `outcomes`, which says whether the state machine's result follows.
+ */
 function applyOnce(machine: StateMachine, kept: KeptResults, committed: CommittedCommand): Uint8Array {
   const apply = (command: Uint8Array): Uint8Array => {
     const [result] = machine.apply([{ ...committed, command }]);

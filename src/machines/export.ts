@@ -35,8 +35,8 @@ export async function exportGroup(target: Target): Promise<ReadableStream<Uint8A
   const close = async (): Promise<void> => void (await ask(target, node, { step: "close", id }).catch(() => undefined));
   async function* frames(): AsyncGenerator<Uint8Array, void> {
     const writer = new FrameWriter();
-    // The node drops a cut that is not read for a while. So the start of the file is sent with the first page, and each
-    // chunk that the reader takes has read a page.
+    // The node drops a cut that is not read for a while. So the start of the file is sent together with the first page,
+    // and taking that first chunk already reads from the cut.
     const start = [Uint8Array.of(exportFormats.machine), await writer.frame(header)];
     for (let [sequence, isLast] = [0, false]; !isLast; sequence += 1) {
       const page = await persist(target, (left) => ask(left, node, { step: "read", id, sequence })).catch(failed);

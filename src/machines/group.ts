@@ -30,7 +30,7 @@ export interface RaftGroup {
   ): Promise<Uint8Array<ArrayBuffer>>;
   /** Makes a linearizable read, and returns the result of the state machine's `query`. */
   query(query?: Uint8Array | ArrayBuffer | string): Promise<Uint8Array<ArrayBuffer>>;
-  /** It serves any state machine, also one without `exactlyOnce`. */
+  /** Operations on the group as a whole. They work with any state machine, even without `exactlyOnce`. */
   readonly $admin: GroupAdmin;
 }
 
@@ -44,14 +44,14 @@ export interface GroupAdmin extends Pick<
    * without a pause of 30 seconds, or cancel it. It fails if its node is lost, or if another export begins.
    */
   exportStream(): Promise<ReadableStream<Uint8Array>>;
-  /** Stores that stream in R2. If it fails, the key keeps its former content. */
+  /** Stores the stream of `exportStream` in R2. If the export fails, the key keeps its former content. */
   exportTo(bucket: R2Bucket, key: string): Promise<R2Object>;
   /**
    * Replaces the state with that of an export, in a forced recovery, and creates a deleted group again. It reads the source twice,
    * and a damaged or foreign export changes nothing. Every node must respond, and the group keeps its members.
    */
   restore(source: ExportSource, options?: RestoreOptions): Promise<void>;
-  /** The same for an export in R2. */
+  /** Like `restore`, but reads the export from R2. */
   restoreFrom(bucket: R2Bucket, key: string, options?: RestoreOptions): Promise<void>;
 }
 

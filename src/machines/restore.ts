@@ -20,7 +20,7 @@ import { readExport } from "./export.ts";
 import { callOnce, explaining, persist } from "./transfer-calls.ts";
 
 export interface RestoreOptions {
-  /** Needed if the group has taken any command, because its state is lost. */
+  /** Required if the group has accepted any command, because the restore discards its current state. */
   readonly confirm?: typeof recoveryConfirmation;
 }
 
@@ -72,7 +72,10 @@ async function stage(target: Target, source: ExportSource, isConfirmed: boolean)
   return staged;
 }
 
-/** A node that is down could not be added back, and the group would be left with a single one. */
+/**
+ * Throws unless all `nodes` respond. A node that is down could not be added back after the restore, and the group would
+ * be left with a single node.
+ */
 async function requireResponses(target: Target, nodes: Staged["wanted"]): Promise<void> {
   const results = await Promise.all(
     nodes.map(({ id }) => clientOf(target).askNode(target, id, internalPath.status, null)),
