@@ -24,8 +24,8 @@ export class NodeTables {
   private deleted: { readonly epoch: number | null } | undefined;
 
   /**
-   * It does not read the storage, because a read can throw. If the constructor of a Durable Object throws, the
-   * WebSocket message that has woken it is lost, and no handler can close the socket.
+   * The constructor does not read the storage, because a read can throw. If the constructor of a Durable Object throws,
+   * the WebSocket message that has woken the object is lost, and no handler can close the socket.
    */
   constructor(storage: DurableObjectStorage) {
     this.storage = storage;
@@ -79,7 +79,10 @@ export class NodeTables {
     return this.readView("raft_region", "hint") as string | null | undefined;
   }
 
-  /** Changes nothing if a hint is known. A view needs no page of its own. */
+  /**
+   * Stores the location hint, unless a hint is stored already. It is stored as an SQL view, because a view needs no
+   * database page of its own.
+   */
   keepFirstHint(hint: string | null): void {
     this.storage.sql.exec(
       `CREATE VIEW IF NOT EXISTS raft_region AS SELECT ${hint === null ? "NULL" : literal(hint)} AS hint`,
@@ -91,7 +94,8 @@ export class NodeTables {
     const hint = this.firstHint();
     this.tables = null;
     this.deleted = { epoch: null };
-    // No other event reaches this object until then: its input gate is closed while storage operations run.
+    // No other event reaches this object until `deleteAll` has finished, because the platform's input gate is closed
+    // while storage operations run.
     const deleted = this.storage.deleteAll();
     if (hint !== undefined) this.keepFirstHint(hint);
     return deleted;
@@ -112,7 +116,10 @@ export class NodeTables {
     return cleared;
   }
 
-  /** The members that the deleted node knew last, as JSON. The deletion goes on with them, because the group may have moved. */
+  /**
+   * Returns the members that the deleted node knew last, as JSON. The deletion of the group continues at those members,
+   * because the group may have moved to other nodes.
+   */
   lastMembers(): string | null {
     return (this.readView("raft_state", "last_members") ?? null) as string | null;
   }

@@ -33,7 +33,10 @@ export interface AnsweredBy {
   readonly leader: string | null;
   /** The generation of the node's group. Each recovery increases it. */
   readonly generation: number;
-  /** When the group was restored in place of another one, whose terms may have been higher (`GroupMarks`). */
+  /**
+   * If a restored group has replaced another group, this is the time of the restore. Callers need it because the
+   * replaced group may have had higher terms (`GroupMarks`).
+   */
   readonly restoredMs?: number | undefined;
 }
 
@@ -43,7 +46,7 @@ interface Responder {
   answeredBy(): AnsweredBy;
 }
 
-/** The state of an object without a node. */
+/** Returns the state to report for a Durable Object in which no node is running. */
 export function nodeless(node: string): AnsweredBy {
   return { node, term: 0, index: 0, leader: null, generation: 0 };
 }

@@ -34,8 +34,8 @@ export class MonotonicClock {
   }
 
   /**
-   * Called when an alarm for this time has fired, which shows that the time has come. The clock shows no earlier one
-   * afterwards.
+   * Called when an alarm that was set for `timeMs` has fired, which shows that this time has come. From then on,
+   * `nowMs` returns no earlier time.
    */
   reached(timeMs: number): void {
     this.reachedMs = Math.max(this.reachedMs, timeMs);

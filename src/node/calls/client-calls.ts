@@ -66,8 +66,8 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
-  // The nominee is chosen before the call is served. The group can become quiescent before the response leaves, and
-  // must then already know that a caller was asked.
+  // The nominee is chosen before the call is served, because the group can become quiescent before the response leaves.
+  // By then, `leaderPlacement` must already know that a caller was asked to probe the nominee.
   const nominee =
     commandPaths.has(path) && headers.has(internalHeader.probes)
       ? node.leaderPlacement.takeNominee(headers.get(internalHeader.from))

@@ -80,7 +80,8 @@ export class ClientRequests {
   /**
    * Replicates the commands of up to `maxCommandBytes`, and refuses the others.
    *
-   * @param sequence has earlier commands that must come first
+   * @param sequence the state of the call or stream that these commands belong to. If one of its earlier commands was
+   * not proposed, these are not proposed either
    */
   async proposeAll(
     commands: readonly Uint8Array[],

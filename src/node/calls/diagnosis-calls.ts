@@ -21,8 +21,8 @@ import { answerJson, badRequest } from "../base/answers.ts";
  */
 const holdMs = 500;
 /**
- * How many such calls the step `relay` makes at once. One event may make six. So if fewer than these four are open
- * together, the cause is a limit that all events of an object share.
+ * How many `hold` calls the step `relay` makes at once. The platform allows one event six concurrent calls. So if fewer
+ * than these four are open together, the cause is a limit that all events of an object share.
  */
 const relayedCalls = 4;
 const timerMs = 10;
@@ -80,7 +80,10 @@ export class DiagnosisCalls {
     return length;
   }
 
-  /** A leader is not measured, because these calls would delay its heartbeats. */
+  /**
+   * Sends concurrent `hold` calls to the leader, and returns how many were open together. On the leader itself it
+   * measures nothing, because these calls would delay its heartbeats.
+   */
   private async relay(node: Node): Promise<Partial<DiagnosisAnswer>> {
     const [{ leader }, from, calls] = [node.driver.raft, node.stored.identity.node, this.lifecycle.running?.calls];
     if (leader === null || leader === from || calls === undefined) return {};
@@ -106,7 +109,10 @@ export class DiagnosisCalls {
   }
 }
 
-/** On Cloudflare's network a plain chain of timers stops the clock. `ObjectTimers` must prevent that. */
+/**
+ * Returns whether a timer of `timerMs` fires while a chain of 0 ms timers runs. On Cloudflare's network such a chain of
+ * plain timers stops the clock, which `ObjectTimers` must prevent.
+ */
 async function firesDuringChain(timers: Timers): Promise<boolean> {
   const timer = { hasFired: false };
   const cancel = timers.start(() => (timer.hasFired = true), timerMs);

@@ -1,13 +1,13 @@
 /**
- * Refuses an attempt of a write that was sent before a later attempt was taken.
+ * Refuses a delayed attempt of a write if the leader has already accepted a later attempt.
  *
- * Suppose that an attempt of a write hangs in the network, and the Worker sends another. That one is refused, for
- * example because the store is full, and the client is told so. If the first attempt then arrived and took effect, the
- * client would have been told something false.
+ * Suppose that an attempt of a write hangs in the network, and the Worker sends another. The second attempt is refused,
+ * for example because the store is full, and the client is told so. If the first attempt then arrived and took effect,
+ * the client would have been told something false.
  *
- * So each attempt names its write, its request, its number and the highest log index that its caller has seen
- * (`Attempt`). `WriteAttempts` asks this class before the leader proposes one. An attempt is taken when the leader
- * accepts it.
+ * A client can send one write in several requests, and the Worker can make several attempts for each request. So each
+ * attempt names its write, its request, its number and the highest log index that its caller has seen (`Attempt`).
+ * Before the leader proposes an attempt, `WriteAttempts` calls `take`. An attempt that passes is called "taken".
  */
 
 import type { Attempt } from "../../protocol/calls.ts";
@@ -17,12 +17,12 @@ import { refusal, type Refused } from "../base/refusals.ts";
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;
 /**
- * How many writes it still remembers when memory is short. If these were fewer than the writes in progress, their
- * callers would have to try again.
+ * How many writes a leader still remembers when memory is short. If it remembered fewer writes than are in progress,
+ * their callers would have to try again.
  */
 const minWrites = 1000;
 const bytesPerWrite = 240;
-/** So many attempts are stored when the leader becomes idle. */
+/** The number of recent attempts that the leader lists in its `AttemptSummary` when it becomes idle. */
 const keptAttempts = 256;
 
 /**
@@ -53,26 +53,28 @@ type LogPosition = Pick<Raft["log"], "lastIndex" | "appliedIndex">;
 /**
  * The Worker repeats a write after an attempt with an unknown outcome, and so does a client. The caller gets the
  * outcome of the last attempt, so an earlier attempt must not take effect after it. A leader takes an attempt only in
- * the term that the attempt names:
+ * the term that the attempt names. That leaves two cases for an attempt that arrives late.
  *
- * - If an attempt names an earlier term than the last one, every leader since then refuses it. The leader of the
- *   earlier term can commit nothing that was not in the log before the last attempt, because the last attempt was
- *   committed in a later term.
- * - If an attempt names the same term, it reaches the same leader, which remembers the last attempt. An earlier attempt
- *   of the same request has a lower number. An attempt of an earlier request was sent before the last attempt was
- *   taken, so its caller had seen no later index than existed then. A caller that is still waiting is refused as well;
- *   it learns the index and tries again.
+ * If it names an earlier term than the last attempt, every leader since then refuses it. The leader of the earlier term
+ * can commit nothing that was not in the log before the last attempt, because the last attempt was committed in a later
+ * term.
+ *
+ * If it names the same term, it reaches the same leader, which remembers the last attempt and where the log ended at
+ * that time. Within one request, the late attempt has a lower number. If it belongs to an earlier request, it was sent
+ * before the last attempt was taken, so its `seenIndex` can't be beyond that end of the log. The leader therefore
+ * refuses an attempt of another request unless its `seenIndex` is higher. This can also refuse a caller that is still
+ * waiting, which then learns the index and tries again.
  *
  * An attempt that was taken before the last one precedes it in the log. There the idempotency key and the state detect
- * it. If the leader no longer remembers a write, it assumes that the last attempt was taken when the last forgotten one
- * was.
+ * it. For a write that the leader no longer remembers, it compares `seenIndex` with `forgottenIndex`: the end of the
+ * log that it had recorded for the write that it dropped most recently.
  */
 export class LateAttempts {
-  /** By write, in the order in which they were taken. */
+  /** The last taken attempt of each write, by the write's id, the oldest first. */
   private readonly taken = new Map<string, Taken>();
   private readonly limit: number;
   private forgottenIndex: number;
-  /** The bounds of earlier instances, by tag. */
+  /** The bounds from the `AttemptSummary` of this leader's earlier instances, by tag. */
   private readonly inherited: ReadonlyMap<string, number>;
   private readonly next: { forgottenIndex: number; readonly latest: AttemptSummary["latest"][number][] };
 
@@ -100,7 +102,7 @@ export class LateAttempts {
     return null;
   }
 
-  /** For the next instance of this leader. */
+  /** The summary that an idle leader stores for its next instance. */
   get summary(): AttemptSummary {
     return { ...this.next, latest: [...this.next.latest] };
   }

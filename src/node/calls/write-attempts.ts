@@ -67,7 +67,10 @@ export class WriteAttempts {
     this.host = host;
   }
 
-  /** No other event may come between an admission and its proposal. */
+  /**
+   * Decides whether to propose an attempt or to respond at once. The caller must propose an admitted command before any
+   * other event runs.
+   */
   admit({ body, attempt, timeoutMs, sinceIndex }: WriteCall): Admission {
     if (attempt === null) return { kind: "propose", body };
     const outcome =
@@ -107,8 +110,9 @@ export class WriteAttempts {
   }
 
   /**
-   * Returns the attempts of the instances before a restart in this term. A leader continues its term only if its log
-   * has grown since its last attempt. So a stored record with the same end of the log is complete.
+   * Returns the summary of the attempts that this leader accepted in this term before it restarted. After a restart, a
+   * leader continues its term only if its log has grown since the last attempt that it accepted. So if the stored
+   * summary names the same end of the log as at the restart (`resumedIndex`), it misses no attempt.
    */
   private earlierAttempts(term: number, resumedIndex: number): AttemptSummary {
     const { quiescent } = this.host.stored;

@@ -91,11 +91,11 @@ interface OpenCommand {
   readonly bytes: number;
 }
 
-/** After so many commands the leader measures its storage again. */
+/** When this many commands are open (`OpenCommand`), the leader measures its storage again. */
 const maxOpenCommands = 4096;
 /** While the state machine frees space, a command that waits for it is checked this often. */
 const checkEveryMs = 25;
-/** The log and the state each store a command. */
+/** A command that is sent to a peer counts twice towards that peer's size: once for its log, and once for its state. */
 const copies = 2;
 /** No page of a snapshot is stored above this share of the limit. */
 const stagingStopsAt = 0.97;
@@ -110,7 +110,7 @@ const pauseMs = { short: 1000, full: 250, awaited: 60, far: 100 } as const;
  * `shortAt` (80%) the group begins to delete old data.
  */
 const nearlyShortAt = shortAt - 0.1;
-/** Below this share, the next check can wait a little. */
+/** Below this share of the limit, the leader pauses for `pauseMs.far` between two checks for lack of space. */
 const farFromShortAt = shortAt / 2;
 /** How long the leader continues to free space after it has refused a command. */
 const refusalCountsMs = 5000;

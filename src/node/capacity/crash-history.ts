@@ -17,14 +17,17 @@ import type { StoreSize } from "./store-size.ts";
 
 /** Why instances of a node have ended themselves, one after the other. */
 export interface Crash {
-  /** How many in a row. */
+  /** The number of consecutive crashes. */
   readonly count: number;
-  /** When the last one did. */
+  /** When the last instance ended itself. */
   readonly atMs: number;
   readonly reason: string;
   /** Whether SQLite could not allocate another page. */
   readonly isFull: boolean;
-  /** The entry at which the state machine has thrown. Missing: it has not, or the entry was one of several. */
+  /**
+   * The entry at which the state machine has thrown. It is missing if the crash had another cause, or if several
+   * entries were applied together.
+   */
   readonly entry?: { readonly index: number; readonly term: number };
 }
 
@@ -82,7 +85,10 @@ export class CrashHistory {
     return isRecent ? crash : null;
   }
 
-  /** Called when an instance starts, with the size of its storage. Learns how much fits if it was full. */
+  /**
+   * Called when an instance starts, with the size of its storage. If the previous instance crashed on a full disk, this
+   * size becomes the object's `Cap`.
+   */
   measured(object: string, bytes: number): void {
     const cap = this.caps.get(object);
     if (cap?.bytes === null) this.caps.set(object, { ...cap, bytes });
@@ -108,7 +114,7 @@ export class CrashHistory {
   }
 }
 
-/** The memory of this isolate. */
+/** The crashes of the objects in this isolate. */
 export const crashes = new CrashHistory();
 
 /** How long the next instance waits before it takes part again. A single crash may have been a coincidence. */

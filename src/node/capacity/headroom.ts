@@ -54,7 +54,8 @@ export class Headroom {
     const { addedBytes, copiedBytes } = this.growthBy([...applier.waiting, ...committed]);
     const bytes = bytesOf(entries) + addedBytes;
     if (snapshots.hasCut && capacity.freeBytes() < copiesInCut * bytes + copiedBytes) snapshots.endSending();
-    // The leader has counted its log, and its followers need it.
+    // A leader deletes nothing more: `CapacityKeeper` has already counted the space for its log, and its followers need
+    // that log.
     if (leads || capacity.freeBytes() >= bytes) return;
     if (!raft.log.isSuspended) snapshots.receiver.discard();
     if (capacity.freeBytes() < bytes) snapshots.compactTo(applier.stateIndex);
@@ -63,9 +64,9 @@ export class Headroom {
   /**
    * Returns the part of an append that the core may have now. To the leader, the rest looks like a lost message.
    *
-   * The leader had applied each entry before it stored many more, so its state and its log never had their largest
-   * sizes together. A follower's state passes through the same sizes. If it stored all missed entries at once, they
-   * might not fit beside it.
+   * The leader stored and applied these entries a few at a time, so it never had a long backlog beside its largest
+   * state. A follower that catches up passes through the same sizes of the state. If it stored all missed entries at
+   * once, they might not fit beside that state.
    */
   admit(append: AppendEntries): readonly AppendEntries[] {
     const { log } = this.raft;

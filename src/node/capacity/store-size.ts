@@ -66,9 +66,10 @@ interface Report {
 }
 
 /**
- * The last known sizes of the peers' storages. A peer that no longer responds counts for a while: it may return at any
- * time, and the others should not fill it up meanwhile. Then it no longer counts, so that a lost node can't stop the
- * group for good. A peer that receives no calls, in a quiescent group, is not silent.
+ * The last known sizes of the peers' storages. A peer is "silent" if calls to it fail. Its size still counts for
+ * `countsForMs`, because it may return at any time, and the others should not fill it up meanwhile. After that its size
+ * is ignored, so that a lost node can't stop the group for good. A peer that receives no calls, in a quiescent group,
+ * is not silent.
  */
 export class PeerSizes {
   private readonly reports = new Map<NodeId, Report>();
@@ -114,7 +115,10 @@ export const countsForMs = 60_000;
 type Level = "ok" | "short" | "full";
 const levels: readonly Level[] = ["ok", "short", "full"];
 
-/** The size has to fall this far below a threshold before the level does, so that the log does not repeat itself. */
+/**
+ * The reported `Level` falls only when the size is below its threshold by this share of the limit. Otherwise a size
+ * near a threshold would log the same change repeatedly.
+ */
 const slack = 0.02;
 
 /** How long a size is valid. SQLite takes a tenth of a millisecond to compute it, and every message carries it. */

@@ -38,7 +38,7 @@ interface Pace {
 
 /** The usual pace. A part takes about 3 ms, whatever the load is. */
 const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
-/** While a node has a state that was never compared. A part takes about 15 ms. */
+/** The pace while a node has a state that was never compared. A part takes about 15 ms. */
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 /** The pace of a first pass while commands wait for its end, which they may do after an upgrade (`CommandHold`). */
 const awaited: Pace = { ...firstPass, work: 4 * firstPass.work };
@@ -111,7 +111,10 @@ export class CheckRounds {
     return this.open;
   }
 
-  /** Whether the group needs time for checks. One that is awake only for moments would never finish any. */
+  /**
+   * Whether the group must stay awake for checks. A group that wakes only for moments would otherwise never finish a
+   * check.
+   */
   isOverdue({ unchecked }: ReplicaRecord): boolean {
     const lap = (round: number): number => Math.floor(round / maxUncheckedRounds);
     return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));

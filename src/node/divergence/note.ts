@@ -23,7 +23,7 @@ export interface Check {
   /** Counts the checks of the leader of this term. */
   readonly id: number;
   readonly term: number;
-  /** The state is that after this entry. */
+  /** The digest must describe the state after the entry with this index. */
   readonly index: number;
   /** The arguments of `StateMachine.digest`. */
   readonly from: string;
@@ -36,7 +36,10 @@ export interface Check {
 export interface Report extends Digest {
   readonly id: number;
   readonly term: number;
-  /** Where the node's first pass over its state continues. Missing after that pass. */
+  /**
+   * A new or rebuilt state is compared once in full, part by part. This is where that first pass continues. It is
+   * missing once the pass has ended.
+   */
   readonly unchecked?: string;
   /** See `StateMachine.mayDiffer`. */
   readonly mayDiffer?: true;

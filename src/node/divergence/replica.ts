@@ -34,7 +34,7 @@ export interface ReplicaObserver {
   compared(comparison: Comparison): void;
   /** Called when this node has found that its state after an entry is not that of the majority. */
   diverged(index: number): void;
-  /** Called when a snapshot has replaced that state. */
+  /** Called when a snapshot has replaced this node's divergent state. */
   rebuilt(): void;
   /** Called when the state machine has thrown instead of returning a digest. */
   digestFailed(error: unknown): void;
@@ -45,7 +45,7 @@ export interface ReplicaObserver {
 export interface ReplicaHost {
   readonly raft: Raft;
   readonly applier: Applier;
-  /** Missing: the record is kept in memory. */
+  /** Stores the node's `ReplicaRecord`. Without it, the record is kept only in memory. */
   readonly storage: ReplicaStorage | undefined;
   readonly observer: ReplicaObserver | undefined;
   transaction(work: () => void): void;
@@ -66,8 +66,8 @@ const maxPastSkips = 32;
  */
 const lingerMs = 10_000;
 /**
- * The shortest time between two comparisons of the whole state that differing reads have caused. During a deploy, old
- * and new code can give different results for equal states, in each read.
+ * If nodes return different results for a read, the whole state is compared, but at most once in this time. During a
+ * deploy, old and new code can return different results for equal states in every read.
  */
 const passEveryMs = 600_000;
 
@@ -80,9 +80,9 @@ interface Asked {
 }
 
 /**
- * A majority of the voters always stays in service. A node learns the result of a check with the next one, and only for
- * the last digest that it has reported. So a node that helps to form a majority can't be found divergent by an earlier
- * check.
+ * A majority of the voters always stays in service, for this reason: a node learns the result of a check together with
+ * the next check, and acts on it only if it concerns the last digest that the node has reported. So once a node's
+ * digest helps to form a majority, no earlier check can suspend that node.
  */
 export class Replica {
   private readonly host: ReplicaHost;

@@ -10,7 +10,7 @@
  * from it.
  */
 
-/** For so long a hand-over counts as recent. */
+/** How long a transfer of the leadership counts as recent. */
 export const calmMs = 600_000;
 
 /** For each reason to hand over, how long it is ignored after a transfer to or from this node. */
@@ -33,12 +33,16 @@ export function hasCooledDown(reason: Reason, sinceTransferMs: number): boolean 
 }
 
 /**
- * A transfer disconnects the clients that need this leader (`StateMachine.needsLeader`), which costs them more than some slow seconds.
- * So such a leader yields only to claims that have gone on for `minMs`. Surveys repeat well within `maxPauseMs` while the trouble lasts.
+ * A transfer disconnects the clients that depend on this leader (`StateMachine.needsLeader`), which costs them more
+ * than some slow seconds. So a leader with such clients hands over only after followers have made claims for `minMs`,
+ * with no pause longer than `maxPauseMs`. While the leader stays degraded, surveys repeat well within that pause.
  */
 export const lastingClaims = { minMs: 30_000, maxPauseMs: 90_000 } as const;
 
-/** A time in which followers report that callers miss the leader, and no caller shows that it hears it. */
+/**
+ * Describes an outage: a period in which followers report that callers can't reach the leader, and no caller shows that
+ * it hears the leader.
+ */
 export interface OutageEvidence {
   readonly lastedMs: number;
   /** Whether calls still arrive, and how many of them have named this leader as silent. */
@@ -53,8 +57,8 @@ export interface OutageEvidence {
 /** How long an outage must last before the leader hands over. Callers retry within a few seconds. */
 const minOutageMs = 2500;
 /**
- * The same if an outage has just moved the leadership, or if clients need this leader. Overload looks like an outage,
- * and each successor would respond late as well.
+ * Replaces `minOutageMs` if calls still arrive, and either an outage has just moved the leadership or clients need this
+ * leader. Overload looks like an outage, and each successor would respond late as well.
  */
 const minRepeatedOutageMs = 30_000;
 /** How many calls must have named the leader as silent. A single slow call causes fewer complaints. */
@@ -80,7 +84,7 @@ export function endsLeadership({
  * thousand times.
  */
 const degradedScore = 10;
-/** A bad probe of the leader adds 1 to the score, and one of another voter takes away so much. */
+/** A bad probe of the leader adds 1 to the score, and a bad probe of another voter subtracts this number. */
 const otherWeight = 3;
 
 /** Compares the bad probes of the leader with those of the worst voter that its successor would need. */

@@ -16,7 +16,7 @@ import type { NodeId } from "../../raft/entry.ts";
 
 const askEveryMs = 3000;
 const asksPerVoter = 4;
-/** A request for probes and an endorsement count for so long. */
+/** How long a request for probes and an endorsement stay valid. */
 const validMs = 30_000;
 /**
  * The shortest time between two samples. A single failure or stall hits many calls at once, and must count only once.
@@ -43,7 +43,7 @@ export class Nomination {
   private lossyAsks = 0;
   private endorsement: (Endorsement & { readonly region: string; losses: number }) | null = null;
   private sampledAtMs = Number.NEGATIVE_INFINITY;
-  /** For each sample the region of its caller, if that has lost a call. */
+  /** The latest samples. Each is the region of its caller if that caller has lost a call, and null otherwise. */
   private losses: readonly (string | null)[] = [];
 
   /** Samples begin with a loss, so a healthy leader records nothing. */
@@ -77,7 +77,8 @@ export class Nomination {
   ask(voter: NodeId, region: string, nowMs: number): boolean {
     const known = this.regions.get(region);
     if (this.isLossy) {
-      // Other regions would endorse a voter that these callers reach no better.
+      // Only regions that lose calls are asked. Another region could endorse a voter that the affected callers reach no
+      // better than this leader.
       if (!this.losses.includes(region)) return false;
       // A lossy leader asks more often, because most of its responses may be lost.
       if (this.endorsedAt(nowMs) === voter || nowMs - this.lossyAskMs < askEveryMs / 3) return false;

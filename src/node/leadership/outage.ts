@@ -73,7 +73,10 @@ export class OutageReports {
     return true;
   }
 
-  /** Called with the report of a follower. Heartbeats keep it from an election, so only the leader can end the outage. */
+  /**
+   * Called on the leader with the report of a follower. The leader's heartbeats keep that follower from starting an
+   * election, so only the leader can end the outage.
+   */
   reported(follower: NodeId): void {
     const { driver } = this.host;
     const { term } = driver.raft;

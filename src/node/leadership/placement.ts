@@ -28,13 +28,13 @@ export interface LeaderPlacementHost {
 }
 
 const periodMs = 10_000;
-/** The same voter must be the best one in so many periods in a row. */
+/** The number of consecutive periods in which a voter must be the best one before it gets the leadership. */
 const periods = 3;
 /** A period with fewer requests of callers has no best voter. */
 const minRequests = 3;
 /** How many calls the leader must have made to a voter in a period to consider it healthy. */
 const minCalls = 3;
-/** The same for a group that is becoming quiescent. A single write makes this many calls to each peer. */
+/** Replaces `minCalls` in a group that is becoming quiescent. A single write makes this many calls to each peer. */
 const minCallsAtRest = 2;
 /** A move must shorten the wait by this factor. */
 const minGain = 1.15;
@@ -61,7 +61,10 @@ export class LeaderPlacement {
     this.host = host;
   }
 
-  /** Records the call of a Worker that has heard this node lately. See `internalHeader.lossy`. */
+  /**
+   * Records the call of a Worker that has lately had a prompt response from this node. `isLossy` says whether that
+   * Worker's previous call has failed (`internalHeader.lossy`).
+   */
   heard(isLossy: boolean, from: string | null): void {
     const { nomination } = this.host.handover;
     if ((!isLossy && !nomination.hasLosses) || this.host.driver.raft.role !== "leader") return;
@@ -71,7 +74,10 @@ export class LeaderPlacement {
     if (voter !== undefined) this.host.handover.request(voter, "lossy");
   }
 
-  /** The voter that the caller of this response is to probe, if any. Its peers may reach it while callers don't. */
+  /**
+   * Returns the voter that the caller of this response is to probe, if any. The other nodes may reach that voter while
+   * callers can't.
+   */
   takeNominee(from: string | null): NodeId | null {
     const { id, role, configuration } = this.host.driver.raft;
     if (role !== "leader") return null;

@@ -29,14 +29,15 @@ export interface LeaderProbeHost {
  */
 const minPatienceMs = 400;
 /**
- * If the leader has already been silent for this share of the usual wait, the probes get only this share too. A
- * heartbeat is missing by then.
+ * If the leader has already been silent for this share of the time that a follower usually waits for its probes, the
+ * wait is cut to the same share. A heartbeat is missing by then.
  */
 const overdueShare = 0.6;
 /** How many probes must fail. Calls also fail in a healthy region, but rarely twice in a row. */
 const attempts = 2;
 /**
- * The same in a quiescent group. There a single follower can cause an election, and no heartbeat would contradict it.
+ * How many probes must fail in a quiescent group. There a single follower can cause an election, and no heartbeat would
+ * contradict it.
  */
 const attemptsAtRest = 4;
 

@@ -41,15 +41,18 @@ const maxMembersWithSpareCall = 6;
  */
 const maxPasses = 3;
 /**
- * If the leader passes so many rounds in a row, the survey tests the other direction. Each voter is then asked to
+ * If the leader passes this many rounds in a row, the survey tests the other direction. Each voter is then asked to
  * commit a write and to call this node back.
  */
 const roundsOneWay = 4;
-/** Those rounds write billed rows, so the survey ends if so many of them find nothing. */
+/**
+ * The rounds in which voters call back write billed rows, so the survey ends once this many of them have found no
+ * fault.
+ */
 const cleanRoundsBack = 3;
 /**
- * A voter with so many unanswered probes gets no more, because they would use up the calls that an object may make at
- * once.
+ * A voter with this many unanswered probes gets no further probe, because they would use up the calls that an object
+ * may make at once.
  */
 const maxOpenProbes = 4;
 /** The pause between two surveys. It doubles, because trouble that is not the leader's fault goes on after a survey. */
@@ -101,7 +104,7 @@ export class LeaderSurvey {
     const nearest = host.peers.health.byDistance(voters);
     if (nearest.length === 0) return;
     if (nowMs > asked.nextMs + maxPauseMs) asked.count = 0;
-    // If only a minority is degraded, with this leader, one of so many followers is healthy.
+    // If the degraded nodes are a minority that includes this leader, any `count` followers include a healthy one.
     const count = voters.length - majority(voters.length);
     // Each is asked twice, because a survey can outlast the first pause.
     const first = (count * Math.floor(asked.count / 2)) % nearest.length;

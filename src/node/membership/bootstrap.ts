@@ -118,8 +118,8 @@ export interface ExistingNode {
 }
 
 /**
- * Creates a founder in an empty storage. All but the id of the storage follows from the arguments, so the group needs a
- * majority from its first entry on. Must run in a transaction.
+ * Creates a founder in an empty storage. Everything except the storage's id follows from the arguments. So all founders
+ * start with the same configuration, and the group needs a majority from its first entry on. Must run in a transaction.
  */
 export function found(
   { storage, membership, machine }: Survivor,

@@ -44,7 +44,7 @@ export function planChange({ changes, force }: ChangeRequest, view: GroupView): 
       ? refusal("no_voters", "The change would leave the group without voters.")
       : refusal("joint_change", "An earlier change of several members is still in progress. Try again.");
   }
-  // The configuration that a joint one ends in.
+  // If the change begins a joint configuration, the checks below apply to the final configuration that follows it.
   const left = isJoint(outcome.configuration) ? changeConfiguration(outcome.configuration, leaveJoint) : outcome;
   const after = left.changed ? left.configuration : outcome.configuration;
   const newcomers = changes.flatMap((change) => {

@@ -68,14 +68,15 @@ export class GroupMembership {
   /** The founders to which an invitation is on its way. */
   private readonly invited = new Set<NodeId>();
   /**
-   * For each peer, the storage id in its first frame. It counts for members whose id the configuration does not have.
+   * For each peer, the storage id in its first frame. It identifies the members for which the configuration records no
+   * storage id.
    */
   private readonly seen: Map<NodeId, string>;
   private readonly joined: boolean;
   private admitted: boolean;
   /**
-   * A log index at which a leader has found this node to be no member, or -1. Additions up to there do not count
-   * (`askedAgain`).
+   * A log index at which a leader has found that this node is not a member, or -1. An entry up to that index that adds
+   * this node is outdated, and does not make it a member (`askedAgain`).
    */
   private absentIndex: number;
   /** Whether the configuration in force lists this very storage. */

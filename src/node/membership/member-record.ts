@@ -42,7 +42,7 @@ export class MemberRecord {
       (epoch INTEGER, node_id TEXT, storage_id TEXT, PRIMARY KEY (epoch, node_id)) WITHOUT ROWID`);
   }
 
-  /** The newest group of this name that has recorded nodes. */
+  /** The epoch of the newest group of this name that has recorded nodes. */
   get epoch(): number {
     const statement = "SELECT ifnull(max(epoch), 0) AS epoch FROM raft_member_epochs";
     return this.sql.exec<{ epoch: number }>(statement).toArray()[0]?.epoch ?? 0;
@@ -62,7 +62,8 @@ export class MemberRecord {
       return Array.from(this.sql.exec<{ node_id: string }>(statement, storageId), ({ node_id: id }) => id);
     };
     const [founder] = ids;
-    // In a later epoch, the name alone may be left from a deleted group.
+    // If the founder's id is already recorded, it has had another storage before. That follows only in epoch 0, because
+    // in a later epoch the id may be left from a deleted group.
     if (storageId !== null && founder !== undefined && (epoch > 0 || !others().includes(founder))) {
       this.sql.exec("INSERT OR IGNORE INTO raft_member_storages VALUES (?, ?, ?)", epoch, founder, storageId);
     }

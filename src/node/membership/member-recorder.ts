@@ -24,10 +24,13 @@ export interface RecorderHost {
 const minPauseMs = 5000;
 /** The longest pause. An idle group whose record is lost for good must cost little. */
 const maxPauseMs = 3_600_000;
-/** Between these two, a pause is this share of the time for which the record has been silent. */
+/** Between `minPauseMs` and `maxPauseMs`, a pause is this share of the time for which the record has not responded. */
 const pauseShare = 1 / 8;
 
-/** Every member does this by itself, so it needs no leader, and the last survivor of a group still makes itself known. */
+/**
+ * Every member calls the record by itself. So recording needs no leader, and even the last survivor of a group gets
+ * recorded.
+ */
 export class MemberRecorder {
   private readonly storage: MembershipStorage;
   private readonly host: RecorderHost;
@@ -66,7 +69,7 @@ export class MemberRecorder {
 
   private async record(ids: readonly NodeId[]): Promise<void> {
     await this.host.record(ids);
-    // Another node may be using the storage of a stopped one.
+    // If this node has stopped during the call, a new node in the same object may be using the storage by now.
     if (!this.host.isMember()) return;
     this.save({ ...this.state, unrecorded: this.state.unrecorded.filter((id) => !ids.includes(id)) });
   }

@@ -30,8 +30,8 @@ export interface StoredMembership {
   /** Whether the group has ever added this storage as a member. */
   readonly admitted: boolean;
   /**
-   * Only while it is not admitted: a log index at which a leader has found this node to be no member. Additions of this
-   * node up to that index do not count.
+   * A log index at which a leader has found that this node is not a member. An entry up to that index that adds this
+   * node is outdated. The field is present only while `admitted` is false.
    */
   readonly absentIndex?: number;
   readonly retirement: Retirement | null;
@@ -63,7 +63,7 @@ export interface StoredRecording {
   readonly joined: readonly NodeId[];
   /** The nodes that the record has not confirmed, also former members. */
   readonly unrecorded: readonly NodeId[];
-  /** When the last of them was added. */
+  /** When a node was last added to `unrecorded`. */
   readonly sinceMs: number;
 }
 
@@ -116,7 +116,7 @@ export class MembershipStorage {
     this.sql.exec("UPDATE raft_membership SET retirement = ?", JSON.stringify(retirement));
   }
 
-  /** The storages that peers were first seen with. */
+  /** Returns the storage id with which each peer was first seen. */
   peers(): Map<NodeId, string> {
     const statement = "SELECT * FROM raft_peers WHERE node_id != ?";
     const rows = this.sql.exec<{ node_id: string; storage_id: string }>(statement, memberRecord.node);

@@ -29,7 +29,7 @@ export interface PeerProbesHost {
   readonly environment: {
     readonly timers: Timers;
     askStatus?(peer: NodeId): Promise<NodeStatus | null>;
-    /** Wakes the group through this node. */
+    /** Wakes the group by a call to the node that has reported `status`. */
     wake?(status: NodeStatus): Promise<unknown>;
     /** Rejects if a recorded node does not respond. */
     visitRecorded?(visit: (status: NodeStatus) => Promise<void>, options: VisitOptions): Promise<void>;
@@ -54,8 +54,8 @@ export class PeerProbes {
   /**
    * Asks the other members whether this node was removed, if it may have missed that.
    *
-   * @param isStaleRead a quiescent leader that has kept its term asks only for a stale read. Any other call wakes it,
-   * and its heartbeats then show the same
+   * @param isStaleRead whether the present call is a stale read. A quiescent leader that has kept its term asks only
+   * then. Any other call wakes it, and the replies to its heartbeats then reveal a removal
    */
   checkRemoval(isStaleRead: boolean): void {
     const { driver, membership } = this.host;
@@ -119,8 +119,10 @@ export class PeerProbes {
   }
 
   /**
-   * Called when a call to a peer has failed. The group may have been recovered from that peer while its majority was away. The
-   * nodes that have joined since send no notices while they are idle, and no client calls them as long as this leader responds.
+   * Called when a call to a peer has failed. While the majority was away, an operator may have made that peer the
+   * survivor of a forced recovery. This leader has to search for the recovered group itself: the nodes that have joined
+   * it since send no notices of the recovery while they are idle, and no client calls them as long as this leader
+   * responds.
    */
   async searchForRecovery(): Promise<void> {
     const { driver, membership, environment, peers } = this.host;

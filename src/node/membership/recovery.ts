@@ -83,7 +83,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   try {
     machine.recovered?.();
   } catch (error) {
-    // That command has taken the last space, so an operator must be able to skip it.
+    // If the storage is full, the last applied command has taken the remaining space. It is reported as the failed
+    // entry, so that an operator can skip it.
     if (isStorageFull(messageOf(error))) survivor.applying?.(last);
     throw error;
   }
@@ -100,8 +101,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
     [node]: encodeAttributes({ storageId, ...(locationHint !== undefined && { locationHint }) }),
   };
   const configuration = { ...simpleConfiguration([node]), attributes };
-  // Clients hold indexes, and session ids contain them. So neither the index of a lost entry may come again, nor one of a
-  // group that was recovered from another survivor before.
+  // Clients hold log indexes, and session ids contain them. So the new log must not reuse the index of a lost entry, or
+  // an index of a group that was recovered earlier from another survivor.
   const present = now.systemMs * numbersPerMs;
   const index = present > lastIndex ? present : lastIndex + skippedIndexes;
   storage.restore({ index, term, timeMs, configuration });

@@ -54,7 +54,7 @@ export interface RepairView extends SeatView {
 export type RepairReport = { readonly repair: string } & Readonly<Record<string, string | number>>;
 
 export type RepairStep =
-  /** One entry of the log. */
+  /** The leader has to propose one log entry, with these changes of the members and the new `RepairState`. */
   | {
       readonly kind: "change";
       readonly changes: readonly MemberChange[];
@@ -72,7 +72,10 @@ export type RepairStep =
   | { readonly kind: "empty"; readonly id: NodeId }
   | { readonly kind: "blocked"; readonly report: RepairReport };
 
-/** So many replacements begin at most, until the group has been whole for a day or an operator has changed its members. */
+/**
+ * The most replacements that a group begins. The count starts again when the group has been whole for a day, or when an
+ * operator has changed its members.
+ */
 export const maxAttempts = 6;
 
 export class RepairPlan {

@@ -65,8 +65,8 @@ export interface RepairerHost {
 type Known = SeatView & { readonly choreMs: number };
 
 /**
- * Returns a new plan after a wait. Null if the configuration has changed since the step began, or if this node may no
- * longer take the step.
+ * A step calls this after an `await`, to get a plan for the present situation. It returns null if the configuration has
+ * changed since the step began, or if this node may no longer take the step.
  */
 type Replan = () => RepairPlan | null;
 

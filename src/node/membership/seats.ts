@@ -81,14 +81,17 @@ export function nextChoreMs(view: SeatView): number {
   return Math.min(...[...standIns, ...replaced].map(({ dueMs }) => dueMs));
 }
 
-/** Passes a seat to the new node. If that is in the home of another displaced voter, the two exchange their seats. */
+/**
+ * Passes the seat of the replaced node `old` to the new node `by`. If `by` is in the home region of another displaced
+ * voter, `by` and that voter exchange their seats.
+ */
 export function afterSwap(view: SeatView, { old, by, region, votes }: Replacement, nowMs: number): Partial<Seating> {
   const { state, configuration } = view;
   const { voters } = configuration;
   const replaced = withReplaced(state, [old], nowMs);
   if (untracedIn(view).includes(old)) return { replaced };
-  // Only one seat gets the leadership back. If another already has that mark, this node may only have taken over from
-  // that failed leader.
+  // `hasLed` marks the one seat that gets the leadership back. If another seat already has that mark, `old` may have
+  // led only because that seat's node had failed.
   const hasLed =
     state.missing.some((one) => one.id === old && one.hasLed) && !state.standIns.some((one) => one.seat.hasLed);
   const seat = standInOf(state, old)?.seat ?? { ...seatOf(old, voters, (id) => homeOf(view, id)), hasLed };
@@ -100,8 +103,9 @@ export function afterSwap(view: SeatView, { old, by, region, votes }: Replacemen
 }
 
 /**
- * Finds the seats of the untraced members. These are the seats of the missing founders, unless an operator has removed a node.
- * In that case the intended layout is unknown, and the members stay.
+ * Finds the seats of the members that `untracedIn` returns. They have the seats of the missing founders (the nodes of
+ * the first configuration), unless an operator has removed a node. In that case the intended layout is unknown, and the
+ * members stay.
  *
  * @param recorded the nodes that have ever joined the group
  */

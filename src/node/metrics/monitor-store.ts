@@ -60,7 +60,8 @@ export class MonitorStore {
         if (Math.abs(Date.now() - unsaved.savedAtMs) >= saveEveryMs) this.saveCounts();
         return "null";
       case "counts":
-        // Prometheus would take a sum that falls after a restart for a new counter, and add all of it again.
+        // The counts are saved before they are reported, so that a restart can't lower them. Prometheus would treat a
+        // sum that falls as a new counter, and add all of it again.
         return JSON.stringify(this.saveCounts());
       case "trouble":
         addTroubles(this.sql, call.id, call);
@@ -94,7 +95,7 @@ export class MonitorStore {
     );
   }
 
-  /** All series are one row. */
+  /** Adds the unsaved counts to the stored ones, and returns the sums. All series are stored in one row. */
   private saveCounts(): readonly RequestCount[] {
     const [row] = this.sql.exec<{ counts: string }>("SELECT counts FROM monitor_counts").toArray();
     // Only this method writes the row.

@@ -23,7 +23,7 @@ export interface MonitoringEnvironment {
   readonly clock: MonotonicClock;
   readonly timer: Pick<AlarmTimer, "armed">;
   storeSize(): StoreSize;
-  /** Tells the monitor that this node has woken, and resolves to whether that has confirmed it. */
+  /** Notifies the monitor that this node has woken. Resolves to true if the monitor has confirmed the notice. */
   notifyMonitor?(): Promise<boolean>;
 }
 
@@ -104,7 +104,8 @@ export class NodeMonitoring {
   promiseNotice(index: unknown): boolean {
     const idleIndex = this.idle()?.index;
     if (idleIndex === undefined || idleIndex !== index) return false;
-    // The survey may fail to store its report, and the former one would then count as current.
+    // A notice that is still owed must not be cancelled. The present survey may fail to store its report, and the
+    // outdated report would then count as current.
     if (this.deadlineMs !== Number.POSITIVE_INFINITY) return false;
     // The confirmation of an earlier notice must not end this promise.
     this.notifiedAtMs = Number.NEGATIVE_INFINITY;
@@ -120,7 +121,10 @@ export class NodeMonitoring {
     this.meter.requests += requests;
   }
 
-  /** Called before the work of each alarm. A node that wakes sets one, so no request of a client has to wait for this. */
+  /**
+   * Called before the work of each alarm. A node sets an alarm when it wakes, so this work can be done here, where it
+   * delays no request of a client.
+   */
   alarmFired(): void {
     const isAwake = this.idle() === null;
     this.called(1);

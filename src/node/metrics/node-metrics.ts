@@ -121,7 +121,7 @@ const observed: Readonly<Record<string, readonly [help: string, read: Read]>> = 
 export class NodeMetrics {
   /** By their name and labels. */
   private readonly counters = new Map<string, { readonly name: string; readonly labels: Labels; value: number }>();
-  /** The last count of each is that of the values beyond all bounds. */
+  /** Each histogram has one count for each of its bounds, and a last count for the values above all bounds. */
   private readonly histograms = new Map<string, { readonly counts: number[]; sum: number }>();
 
   count(name: keyof typeof counted, labels: Labels = {}, amount = 1): void {

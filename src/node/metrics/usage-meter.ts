@@ -22,7 +22,7 @@ export const messageRequests = 1 / 20;
 const nothing = { requests: 0, rows: 0, awakeMs: 0, reads: 0, writes: 0 } as const;
 
 export class UsageMeter {
-  /** Since the last `read`. */
+  /** The billed requests since the last `read`. */
   requests = 0;
   private usage: NodeUsage;
 

@@ -41,8 +41,8 @@ const emptyDefinitionsBytes = 4 * 4096;
 
 /**
  * The receiver has to create tables with foreign keys in the sender's order, but the definitions arrive sorted by name.
- * So each such table carries its position at the end of this statement. It has no effect, so a receiver that does not
- * know it can run it like the others.
+ * So the definition of such a table includes this statement, with the table's position appended. The statement has no
+ * effect, so a receiver that does not recognize it can simply run it.
  */
 const positionMark = "SELECT 'raft_position' WHERE 0 LIMIT ";
 
@@ -58,7 +58,9 @@ export class DefinedSnapshots implements SnapshotStore {
    */
   protected bareDefinitions: RowBlock | null = null;
 
-  /** @param transaction runs work in a transaction, in which alone SQLite defers the checks of foreign keys */
+  /**
+   * @param transaction runs work in a transaction. SQLite defers the checks of foreign keys only inside a transaction
+   */
   constructor(sql: Sql, transaction = (work: () => void): void => work()) {
     this.transaction = transaction;
     this.sql = sql;

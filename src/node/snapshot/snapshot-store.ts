@@ -65,7 +65,10 @@ export class UnfitRowError extends Error {
  * one incoming snapshot. Both may survive a restart of the node, so that a crash loses no page that arrived.
  */
 export interface SnapshotStore {
-  /** Creates the state machine over the SQL that it has to use. Missing: any SQL will do. */
+  /**
+   * Creates the state machine, and passes it the `Sql` that it has to use. A store omits this method if the state
+   * machine can use the node's `Sql` directly.
+   */
   createMachine?(create: (sql: Sql) => StateMachine): StateMachine;
   /** Returns why no snapshot can be made of the present tables, or null. */
   refusal?(): string | null;
@@ -76,11 +79,11 @@ export interface SnapshotStore {
    * now: a row is saved just before a later command changes it.
    */
   openCut(id: string, peer: NodeId, snapshot: Snapshot, tables: readonly string[]): void;
-  /** About how much `openCut` stores. Missing: nothing. */
+  /** Estimates how many bytes `openCut` stores. Without this method, the estimate is 0. */
   cutBytes?(tables: readonly string[]): number;
   /**
-   * Like `openCut`, but stores nothing. So the cut ends with this instance, and must not be read once a command was applied.
-   * Missing: that is impossible.
+   * Like `openCut`, but stores nothing. So the cut ends with this instance, and must not be read once a command was
+   * applied. A store that can't do this omits the method.
    */
   openBareCut?(id: string, peer: NodeId, snapshot: Snapshot, tables: readonly string[]): void;
   /** Returns the next page, which stays the same until `advanceCut`. It may exceed `maxBytes` by the size of one row. */
@@ -106,6 +109,9 @@ export interface SnapshotStore {
   installStaging(): void;
   /** Deletes the incoming snapshot, if there is one. */
   discardStaging(): void;
-  /** Deletes all rows of the state machine's tables, which a snapshot is going to replace. Missing: that is impossible. */
+  /**
+   * Deletes all rows of the state machine's tables, which a snapshot is going to replace. A store that can't do this
+   * omits the method.
+   */
   emptyState?(tables: readonly string[]): void;
 }

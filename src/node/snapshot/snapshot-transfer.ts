@@ -68,10 +68,12 @@ export function pageBytesFor({ heartbeatMs }: { readonly heartbeatMs: number }):
 
 const distantHeartbeatMs = 250;
 
-/** After so many failed pages in a row, another peer may go first. */
+/** After this many failed pages in a row, another peer that needs a snapshot may go first. */
 const maxFailures = 16;
 
-/** A page is in memory as it was read, as the body of its call, and as the platform's copy of that. */
+/**
+ * A page is in memory three times: as it was read, as the body of its call, and as the platform's copy of that body.
+ */
 const pageCopies = 3;
 /** How long a page counts in the isolate's memory at most, which is longer than any call to a peer. */
 const pageLeaseMs = 15_000;
@@ -81,7 +83,10 @@ const pageLeaseMs = 15_000;
  */
 const reminders = 6;
 
-/** The state of the transfer after an answer; `waiting` for memory; `over` if it had already ended. */
+/**
+ * The state of the transfer after a peer's response. `waiting` means that the next page waits for memory, and `over`
+ * that the transfer had already ended.
+ */
 export type Sending = "sending" | "waiting" | "delivered" | "failed" | "over";
 
 /**

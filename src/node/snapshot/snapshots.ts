@@ -30,8 +30,9 @@ import type { NodeStorage } from "../storage/storage.ts";
 
 export interface LogLimits {
   /**
-   * What a leader keeps before the last entry of its slowest live follower, and a follower before its own applied index.
-   * The stricter of the two limits applies. A follower within them catches up from the log, without a snapshot.
+   * How much of the log is kept, in entries and in bytes. A leader counts back from the last entry of its slowest live
+   * follower, and a follower from its own applied index. The stricter of the two limits applies. A follower that is
+   * behind by less catches up from the log, without a snapshot.
    */
   readonly keepEntries: number;
   readonly keepBytes: number;
@@ -53,8 +54,8 @@ export const defaultSnapshotLimits: SnapshotLimits = {
 };
 
 /**
- * Returns how many entries small batches may have together when they share a row of the log. The log is deleted in
- * whole rows, so a row must be only a small part of what the log keeps.
+ * Small batches of entries can share one row of the log's table, and this returns the most entries of such a row. The
+ * log is deleted in whole rows, so a row must be only a small part of what the log keeps.
  */
 export function sharedEntriesOf({ keepEntries }: LogLimits): number {
   return Math.floor(keepEntries / 32);
@@ -114,7 +115,10 @@ export class Snapshots {
   private voterWaitedMs = Number.NEGATIVE_INFINITY;
   /** The free bytes of this node when it first became full during the present cut (`limitCut`). */
   private firstLeft = Number.POSITIVE_INFINITY;
-  /** The last applied entry, since when it is the last one, and whether that is longer than an election takes. */
+  /**
+   * The index of the last applied entry, since when that index is unchanged, and whether that is longer than an
+   * election takes.
+   */
   private idle: { readonly index: number; readonly sinceMs: number; readonly isLong: boolean };
 
   constructor(host: SnapshotsHost, raft: Raft, nowMs: number, state: ReplacedState) {

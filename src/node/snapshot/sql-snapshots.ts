@@ -58,7 +58,10 @@ export class SqlSnapshots implements SnapshotStore {
    */
   private readonly cuts = new Map<string, TableCut>();
   private readEnd: PageEnd | null = null;
-  /** The open cut, whose row may lag behind by `unsavedPages`. Undefined: look it up. */
+  /**
+   * The open cut, or null if there is none. Undefined if it has yet to be read from the database. Its stored row may
+   * lag behind by `unsavedPages`.
+   */
   private opened: CutRow | null | undefined;
   private unsavedPages = 0;
   /** Whether the open cut is in memory only. */

@@ -31,15 +31,16 @@ export class TableStaging {
     this.shapes.delete(table);
     sql.exec(`CREATE TABLE ${name} ${withQualifier(definition, table, name)}`);
     if (!hasForeignKeys(definition)) return;
-    // Its rows can arrive before those that they refer to, so they wait in a table without constraints.
+    // The rows of a table with foreign keys can arrive before the rows that they refer to, so they wait in a table
+    // without constraints.
     const { columns, hasHiddenKey } = readShape(sql, stagedPrefix + table);
     sql.exec(`DROP TABLE ${name}`);
     sql.exec(`CREATE TABLE ${name} (${listed(columns.slice(Number(hasHiddenKey)))})`);
   }
 
   /**
-   * Gives the copy the indexes of an empty original, because building them at the end would block the node for long. A
-   * unique index stays, since the original needs it to refuse rows.
+   * If the original table is empty, moves its indexes to the copy, because building them at the end would block the
+   * node for long. A unique index is not moved, since the original needs it to refuse rows.
    */
   takeIndexes(table: string): void {
     const rows = this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray();
@@ -82,7 +83,8 @@ export class TableStaging {
     const insert = `INSERT INTO ${name} (${listed(columns)})`;
     if (columns.length <= maxValues) sql.exec(`${insert} SELECT ${listed(columns)} FROM ${staged}`);
     else {
-      // No result can have so many columns.
+      // The result of a `SELECT` can't have this many columns, so the rows are copied one by one, with a subquery for
+      // each value.
       const values = columns.map((column) => `(SELECT ${quoted(column)} FROM ${staged} WHERE ${listed(key)} = ?1)`);
       const rowids = sql.exec<{ id: string }>(`SELECT CAST(${listed(key)} AS TEXT) AS id FROM ${staged}`).toArray();
       for (const { id } of rowids) sql.exec(`${insert} VALUES (${values.join(", ")})`, id);

@@ -39,7 +39,10 @@ export function settingsOf(configuration: Configuration): GroupSettings {
   return settings;
 }
 
-/** Returns the group's attributes with other settings or some other marks. They keep the state of the group's repair. */
+/**
+ * Returns the group's attributes with the given `settings`, and with the marks in `changed` merged into the existing
+ * marks. The state of the group's repair is kept.
+ */
 export function groupAttributesWith(
   configuration: Configuration,
   settings = settingsOf(configuration),
@@ -51,7 +54,8 @@ export function groupAttributesWith(
 }
 
 /**
- * Returns the change that sets those attributes. It has the form of a removal of `wholeGroup`, which changes no member.
+ * Returns the configuration change that stores the result of `groupAttributesWith`. It has the form of a removal of the
+ * id `wholeGroup`, which changes no member.
  */
 export function settingsChange(...args: Parameters<typeof groupAttributesWith>): ConfigurationChange {
   return {
@@ -69,7 +73,10 @@ export function locationHintOf(configuration: Configuration, id: NodeId, listed:
   return attributes === null ? listed(id) : attributes.locationHint;
 }
 
-/** In a joint configuration, both a future voter and one that votes only until its end count as voters. */
+/**
+ * Returns the members with their roles. In a joint configuration, the new voters count as voters, and so do the
+ * outgoing voters unless they are becoming learners.
+ */
 export function memberStatuses(configuration: Configuration, listed: HintOf): readonly MemberStatus[] {
   const { voters, outgoing, learnersNext, promoting } = configuration;
   return members(configuration).map((id) => {

@@ -27,7 +27,10 @@ export function newIdentity({ group, node }: NodeName, groupId: string, random =
   return { group, node, groupId, storageId: drawId(random) };
 }
 
-/** Returns the id of a group that replaces a deleted one. With the first configuration it contains the whole founding. */
+/**
+ * Returns the id of a group that replaces a deleted one. From this id and the group's first configuration, `foundingOf`
+ * can rebuild the whole `Founding`.
+ */
 export function foundedGroupId(group: string, epoch: number, founding: Founding): string {
   const start = founding.startMs.toString(16).padStart(startDigits, "0");
   return `${start}${firstGroupId(group, founding).slice(startDigits)}.${founding.generation}.${epoch}`;
@@ -45,7 +48,10 @@ export function startIndexOf({ startMs }: Founding): number {
   return startMs * numbersPerMs;
 }
 
-/** Enough for the milliseconds until the year 2527. */
+/**
+ * How many hexadecimal digits at the start of a founded group's id hold its `startMs`. They suffice until the year
+ * 2527.
+ */
 const startDigits = 11;
 
 /**

@@ -78,7 +78,10 @@ export interface RepairState {
   readonly standIns: readonly StandIn[];
   /** The nodes that a repair has removed, and that still have data. */
   readonly replaced: readonly Chore[];
-  /** The members from a repair whose seats are known, or were searched for. A leader of 0.3.0 did not store seats. */
+  /**
+   * The members that a repair has added, and whose seats are known or were already searched for. Such a search is
+   * needed because a leader of 0.3.0 did not store seats.
+   */
   readonly traced: readonly NodeId[];
 }
 

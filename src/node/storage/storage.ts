@@ -55,7 +55,8 @@ export interface NodeStorage extends LogReader {
   /**
    * Stores consecutive entries. They replace all stored entries from the first one's index on.
    *
-   * @param sharedEntries they may join the last batch, if it then has at most so many
+   * @param sharedEntries the entries may be appended to the last batch, if that batch then has at most this many
+   * entries
    */
   saveEntries(entries: readonly Entry[], sharedEntries?: number): void;
   saveAppliedIndex(index: number): void;

@@ -95,7 +95,7 @@ export class CommandSockets {
    */
   messageLost(socket: WebSocket): void {
     if (!this.host.ctx.getTags(socket).includes(commandTag)) return;
-    // Further messages can be under way, so no later node may resume it.
+    // Further messages can be under way behind the lost one, so no later instance of the node may resume this stream.
     socket.serializeAttachment(null);
     endRestarted(socket);
     this.streams.get(socket)?.leave();

@@ -53,7 +53,7 @@ type End = Omit<StreamEnd, "answered">;
 const maxUnreadBytes = 1024 * 1024;
 /** How long a client with more unread data may keep a large answer waiting, if other answers need that memory. */
 const maxBlockingMs = 2000;
-/** An open message is in memory as text, parsed, and as commands. */
+/** An open message is in memory three times: as text, in parsed form, and as commands. */
 const messageCopies = 3;
 /** The memory that any message takes for its event and its promises, however short it is. */
 const messageBytes = 2 * 1024;
@@ -93,9 +93,9 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 const moved: End = { code: "moved", ambiguous: false };
 
 /**
- * A stream belongs to a term of its node. So its commands are in the log in their order, and if another leader replaces
- * one, it replaces all later ones too. A client that then continues at the next leader with the first unanswered command
- * neither skips nor repeats any.
+ * A stream belongs to one term of its node. So its commands are in the log in the order in which they were sent, and if
+ * another leader overwrites one of these entries, it overwrites all later ones too. A client that then continues at the
+ * next leader with the first unanswered command neither skips nor repeats a command.
  */
 export class CommandStream implements StreamNode {
   /** The name with which the stream was opened. */

@@ -47,7 +47,7 @@ interface Kept {
   readonly pendingBytes: number;
   readonly sincePingBytes: number;
   readonly lastPingMs: number | null;
-  /** Missing if an earlier version has stored it. */
+  /** Missing in an attachment that an earlier release has stored. */
   readonly lastWriteMs?: number;
   /** When the client last sent anything but `ping`. */
   readonly lastMessageMs?: number;
@@ -72,7 +72,10 @@ export interface SocketHost {
   readonly unread: UnreadBytes;
   /** Notices when the socket has drained. */
   readonly drain: SocketDrain;
-  /** When the connection ends in place of the next message, in milliseconds since 1970. Missing: never. */
+  /**
+   * From this time on, in milliseconds since 1970, the connection ends instead of sending its next message. Without it,
+   * the connection has no time limit.
+   */
   readonly endsAtMs?: number | undefined;
   /** Called when the connection has failed. */
   readonly onGone: () => void;
@@ -118,7 +121,7 @@ export class SocketConnection implements Connection {
   private lastMessageMs: number;
   /** How much of the unproven bytes was sent on credit. */
   private creditBytes = 0;
-  /** How much of them this instance has sent. They count in the isolate's memory. */
+  /** How many of the unproven bytes this instance has sent. Those bytes count in the isolate's memory budget. */
   private countedBytes = 0;
   private closed = false;
   private receiver: ((message: string | ArrayBuffer) => Promise<void>) | null = null;

@@ -20,14 +20,17 @@ import { congestedBytes, littleBytes } from "./unread-bytes.ts";
 /** A stream without messages for this long sends an empty part, which shows its reader that the node is alive. */
 export const keepAliveMs = 10_000;
 
-/** A stream has drained when its reader has not yet taken at most this much. */
+/** A stream has drained when at most this many bytes are unread. */
 const drainedBytes = 256 * 1024;
 
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
 /** `onGone` is also called when the stream has ended. */
 export type StreamHost = Pick<SocketHost, "drain" | "unread" | "onGone"> & {
-  /** Returns the term of the node's last entry, for a reader that asks for its changes. */
+  /**
+   * Returns the term of the node's last entry. It is present if the reader has asked to be notified when that term
+   * changes.
+   */
   readonly term?: (() => number) | undefined;
 };
 

@@ -48,15 +48,15 @@ const [ping, pong] = ["ping", "pong"];
 /** How often a node with open streams checks the time. */
 const tickMs = 1000;
 /**
- * Up to this many streams are lively: they get a part every second, if need be an empty one. So their readers soon
- * notice a node that hangs. More of them would keep the node busy.
+ * Up to this many streams are "lively": they get a message every second, which is empty if there is nothing to send. So
+ * their readers soon notice a node that hangs. More such streams would keep the node busy.
  */
 const maxLivelyStreams = 200;
 /** How often the node looks up the times of its clients' pings, while its isolate has much unread data. */
 const pingsMs = 250;
 
 interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "endsAtMs"> {
-  /** In place of the socket itself. */
+  /** If present, the connection uses this object in place of the WebSocket itself. */
   readonly to?: HibernatableSocket | undefined;
 }
 
@@ -72,7 +72,7 @@ export class Subscribers {
     WebSocket,
     { connection: SocketConnection; leave: () => void; requestBytes: number }
   >();
-  /** Each with its `callerHeader`. */
+  /** The open streams, each with the `callerHeader` of the request that opened it. */
   private readonly streams = new Map<StreamConnection, string | null>();
   private readonly lively = new Set<StreamConnection>();
   private readonly scheduler: Scheduler;

@@ -30,7 +30,10 @@ const creditLoad = 0.8;
  * can't stop those that do.
  */
 export const littleBytes = 64 * 1024;
-/** Such a client gets them up to `readerLoad` if it reports what it has read, and otherwise up to `newcomerLoad`. */
+/**
+ * A client with at most `littleBytes` unread gets messages up to the load `readerLoad` if it reports what it has read,
+ * and otherwise up to `newcomerLoad`.
+ */
 const readerLoad = 1.5;
 const newcomerLoad = 1.25;
 /** From this load on, an object looks for pings even if it has nothing to send. */
@@ -75,13 +78,20 @@ export class UnreadBytes {
     return isCounted && this.budget.load("unread") >= watchedLoad;
   }
 
-  /** How much more clients may receive without a proof that they read. Many never send `ping`, and need a long history too. */
+  /**
+   * How many more bytes may be sent to clients without a proof that they read. Many clients never send `ping`, but must
+   * still be able to receive a long history of messages.
+   */
   get creditBytes(): number {
     const usedBytes = this.budget.usedBytes("unread") + this.bytes - this.share.bytes;
     return Math.max(0, Math.floor(creditLoad * this.budget.allowedBytes("unread")) - usedBytes);
   }
 
-  /** Whether a connection has to wait for memory. @param isReader whether its client reports what it has read, and may use the last of it */
+  /**
+   * Whether a connection has to wait for memory.
+   *
+   * @param isReader whether its client reports what it has read, which raises its limit to `readerLoad`
+   */
   isCongested(unreadBytes: number, isReader: boolean): boolean {
     return this.budget.load("unread") >= (unreadBytes > littleBytes ? 1 : isReader ? readerLoad : newcomerLoad);
   }

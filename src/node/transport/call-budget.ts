@@ -52,7 +52,7 @@ export interface BudgetedCall {
   readonly callee: string;
   /** Present for a call of the protocol. Makes the call fail, because its slot is needed. */
   readonly abort?: () => void;
-  /** The same for an inquiry (`internalHeader.inquiry`). */
+  /** Present for an inquiry (`internalHeader.inquiry`). Ends the inquiry early, because its slot is needed. */
   readonly giveWay?: (() => void) | undefined;
   /** The length of its body, if that can be long. */
   readonly bytes?: number;
@@ -96,8 +96,8 @@ export class CallBudget {
   /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
   /**
-   * The node ids of these callees, such as `n2`. The nodes of all groups that have one id are usually in one region, so
-   * an inquiry to any of them will probably hang too.
+   * The node ids of the silent callees, such as `n2`. Nodes with the same id in different groups are usually in one
+   * region, so an inquiry to any of them will probably hang too.
    */
   private readonly silentIds = new BoundedMap<string, true>(maxRemembered);
   /** When each callee has last answered an inquiry. */
@@ -107,14 +107,14 @@ export class CallBudget {
   private readonly reclaimedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
-  /** The present value within `inquiryMs`. */
+  /** How long an inquiry may run at present before it has to give way. It stays within the bounds of `inquiryMs`. */
   private patienceMs: number = inquiryMs.min;
   private inquiryTimer: ReturnType<typeof setTimeout> | null = null;
   private surplusTimer: ReturnType<typeof setTimeout> | null = null;
   private readonly ownName: string | undefined;
   private readonly ownCalls = new Set<AbortController>();
 
-  /** @param ownName that of the calling object */
+  /** @param ownName the name of the calling object */
   constructor(ownName?: string) {
     this.ownName = ownName;
   }

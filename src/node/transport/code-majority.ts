@@ -21,7 +21,10 @@ export interface CodeMajorityHost {
   nowMs(): number;
 }
 
-/** How many heartbeats a leader waits for the first response of a voter, and for the next one of a better successor. */
+/**
+ * How many heartbeats a leader delays a transfer: for a voter that has not responded in this term (`silent`), and for
+ * the next response of a voter that would be a better successor (`better`).
+ */
 const patience = { silent: 2, better: 4 } as const;
 
 export class CodeMajority {
@@ -32,7 +35,10 @@ export class CodeMajority {
     this.host = host;
   }
 
-  /** Whether this leader's commands have to wait. */
+  /**
+   * Whether this leader's commands have to wait, because no majority of the voters is known to be on its side of
+   * `dividingRules`. With `needsEveryVoter`, a single other voter can also make them wait.
+   */
   isMissing(): boolean {
     const { raft, machine } = this.host.driver;
     const mayRun = (rules: number | null): boolean =>
@@ -48,7 +54,10 @@ export class CodeMajority {
     return driver.machine.dividingRules !== undefined && ofPeer >= firstGuardedRules && ofPeer < rules;
   }
 
-  /** Passes the leadership to this peer if its code is more likely to run. */
+  /**
+   * Called when a peer has responded. If this leader's commands have to wait and the peer is on the other side of
+   * `dividingRules`, it passes the leadership to that peer, unless a better successor may still respond.
+   */
   responded(peer: NodeId): void {
     const { driver } = this.host;
     const rules = this.rulesOf(peer);
@@ -83,7 +92,7 @@ export class CodeMajority {
     return rules < firstGuardedRules || rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
   }
 
-  /** Those of the other voters. */
+  /** Returns the rules of the other voters. */
   private rulesOfPeers(): readonly (number | null)[] {
     const { id, configuration } = this.host.driver.raft;
     const voters = [...configuration.voters, ...configuration.outgoing];

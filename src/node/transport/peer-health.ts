@@ -12,7 +12,7 @@ import { majority } from "../../raft/quorum.ts";
 
 /** A call that takes longer is slow. This is more than a round trip around the world with a commit. */
 export const slowCallMs = 500;
-/** A peer is troubled if so many of the latest calls to it were bad. */
+/** A peer is troubled if at least this many of the latest calls to it were bad. */
 const minBadCalls = 2;
 const rememberedCalls = 8;
 const maxBadShare = 0.1;
@@ -35,7 +35,9 @@ export interface Link {
   bad: number;
 }
 
-/** Whether the voters that are not troubled by these outcomes are a minority. */
+/**
+ * Whether the voters that are not troubled fall short of a majority. `bad` lists the outcomes that count as bad calls.
+ */
 export function lacksHealthyMajority(voters: readonly Pick<Link, "latest">[], bad: readonly Outcome[]): boolean {
   const healthy = voters.filter(({ latest }) => latest.filter((one) => bad.includes(one)).length < minBadCalls);
   return healthy.length < majority(voters.length);

@@ -119,7 +119,10 @@ export class Peers {
     return (await environment.calls.ask(leader, internalPath.transfer, { to: driver.raft.id, isClaim: true })) !== null;
   }
 
-  /** Asks a voter to commit and to probe this node. Returns whether it did so in time, or null without its report. */
+  /**
+   * Asks a voter to commit a write and then to probe this node. Returns whether it did so in time, or null if the voter
+   * has not reported the outcome.
+   */
   async callsBack(voter: NodeId): Promise<boolean | null> {
     const { environment, driver } = this.host;
     const startMs = this.host.nowMs();

@@ -49,7 +49,7 @@ export interface PageAnswer {
 // Positions never change: during a deploy, peers may run older or newer code.
 const results: readonly PartResult[] = ["staged", "installed", "refused", "corrupt"];
 
-/** @param frame the sender's, with the page's message as its only one */
+/** @param frame the sender's frame, whose only message is the page's `installSnapshot` */
 export function encodeSnapshotPage(
   frame: Frame,
   { cutId, sequence, checksum, page }: SnapshotPage,
@@ -74,7 +74,7 @@ export function decodeSnapshotPage(bytes: Uint8Array): { readonly frame: Frame; 
   return { frame, part: { message, cutId, sequence, checksum, page } };
 }
 
-/** @param frame the receiver's, with the answer's messages */
+/** @param frame the receiver's frame, which contains the answer's messages */
 export function encodePageAnswer(frame: Frame, { result, sequence, detail }: PageAnswer): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter(512).u16(magic).u8(partVersion).bytes(encodeFrame(frame));
   return writer.u8(results.indexOf(result)).u53(sequence).text(detail).finish();

@@ -35,7 +35,10 @@ export interface TransportHost {
    * write.
    */
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
-  /** Returns whether a further call to this peer can start (`CallBudget`). Missing: it can. */
+  /**
+   * Returns whether a further call to this peer can start (`CallBudget`). Without this method, the answer is always
+   * yes.
+   */
   claimCapacityFor?(peer: NodeId): boolean;
   /** Called if no further call can start. Returns whether an overdue one was aborted to free its slot. */
   reclaimCapacityFor?(peer: NodeId): boolean;
@@ -47,7 +50,7 @@ export interface TransportHost {
   waited(messages: readonly Message[]): void;
   unreachable(peer: NodeId): void;
   observe(peer: NodeId, answer: CallAnswer, messages: readonly Message[]): void;
-  /** Ends the instance after an error in handling a response, and may throw. Missing: the error stays unhandled. */
+  /** Ends the instance after an error in handling a response, and may throw. Without it, the error stays unhandled. */
   readonly abort?: (error: unknown) => void;
 }
 
@@ -61,7 +64,9 @@ const maxWaitingMessages = 256;
 
 /** A message that can wait does so for this long, and up to twice as long, to travel with later ones. */
 const postponeMs = 5;
-/** While further entries for a spare peer keep coming, its messages wait for up to so many such intervals. */
+/**
+ * While further entries for a spare peer keep coming, its messages wait for up to this many intervals of `postponeMs`.
+ */
 const maxIntervals = 5;
 
 interface Line {

@@ -47,7 +47,7 @@ export class Admission {
     return true;
   }
 
-  /** Whether so many are open that a delay could lead to refusals. */
+  /** Whether so many requests are open that a delay could lead to refusals. */
   get isCrowded(): boolean {
     return this.open >= minRequests / 2;
   }
@@ -71,7 +71,10 @@ export class Admission {
     outcome.then(end, () => end([]));
   }
 
-  /** Called at each event of the node. Outcomes become known during one. */
+  /**
+   * Called with the time of each event of the node. Requests get their outcomes during events, so this is also the time
+   * at which they end.
+   */
   passed(nowMs: number): void {
     this.nowMs = Math.max(this.nowMs, nowMs);
   }

@@ -73,11 +73,11 @@ const clockErrorMs = 1;
 const minWork = 4;
 /**
  * A turn applies at most this many of the commands that were already in the log when the instance started. The platform
- * may have ended the last instance while it applied them all at once, for its time or memory. That leaves no trace, and
- * the same turn would end every further instance.
+ * may have ended the previous instance because applying them all at once exceeded its time or memory. Such an end
+ * leaves no trace, so without this limit every further instance would end in the same way.
  */
 const maxFoundCommands = 16;
-/** So many bytes of a command take as long as a row. */
+/** When work is measured in rows, this many bytes of a command count as one row, because they take as long. */
 const bytesPerRow = 1024;
 
 /**

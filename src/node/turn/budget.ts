@@ -87,7 +87,7 @@ export class Budget {
     return count.most;
   }
 
-  /** Whether the slice may go on after so many steps. It always gets one. */
+  /** Whether the slice may go on after this many steps. Its first step is always allowed. */
   allows(steps: number): boolean {
     const { count, begunMs } = this.slice;
     return steps === 0 || (steps < count.most && Date.now() - begunMs < this.sliceMs);
@@ -102,15 +102,16 @@ export class Budget {
     if (this.isSpent) this.pause(() => undefined);
   }
 
-  /** Counts work towards the next pause that could not be delayed. */
+  /** Counts work that has already run, and could not be delayed, towards the next pause. */
   charge(steps: number, sinceMs = Infinity): void {
     this.used.steps += steps;
     this.used.ms += Math.max(0, Date.now() - sinceMs);
   }
 
   /**
-   * Calls `resume` when Raft's messages and timers have been handled. workerd admits a transaction before all waiting events
-   * (2026-12), so only a timer lets them in. On Cloudflare the clock passes that timer only afterwards, and so a second one follows.
+   * Calls `resume` when Raft's messages and timers have been handled. workerd runs a new transaction before all waiting
+   * events (2026-12), so only a timer lets those events in. On Cloudflare the clock advances only after that timer has
+   * fired, so a second timer follows it.
    */
   pause(resume: () => void): void {
     if (this.waiting === null) this.scheduler.after(0, () => this.scheduler.after(1, () => this.renew()));

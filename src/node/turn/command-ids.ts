@@ -15,8 +15,8 @@ import type { Raft } from "../../raft/raft.ts";
 import { commandIdBytes } from "../../state-machine.ts";
 
 /**
- * The last two bytes of each id. A command without an id can end alike, which only makes a node keep its result in
- * vain.
+ * The last two bytes of each id. A command without an id can happen to end with them too. The only effect is that a
+ * node keeps its result needlessly.
  */
 const mark = Uint8Array.of(0xc1, 0xd5);
 /**

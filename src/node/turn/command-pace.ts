@@ -9,7 +9,10 @@
 
 /** The most work of commands that are proposed and not applied yet, unless it is a single one. */
 const maxWork = 4096;
-/** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
+/**
+ * Once the long commands of a batch have this many bytes, further long commands wait for a few milliseconds, because
+ * all nodes have to store them.
+ */
 const maxBytes = 1024 * 1024;
 /**
  * The same limit for prepared commands. Their next batch waits until this one is applied, so this is all that a round
@@ -38,10 +41,11 @@ export class CommandPace {
   private isLong = false;
 
   /**
-   * Called before commands are proposed. In another term, the earlier ones may be lost.
+   * Called before a batch of commands is proposed. If the term has changed, the commands proposed earlier may be lost,
+   * so their work no longer counts.
    *
    * @param isBlocked whether all commands with work have to wait
-   * @param holdsLong whether all long ones have to
+   * @param holdsLong whether all commands above `shortBytes` have to wait
    */
   begin(term: number, appliedIndex: number, isBlocked: boolean, holdsLong: boolean): void {
     this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];

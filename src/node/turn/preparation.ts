@@ -56,8 +56,8 @@ type Work = "timer" | "commands";
 
 export class Preparation {
   /**
-   * The kind of work that was postponed, during the turn that finally proposes it. Nothing else may go first, because
-   * its code would then have run in vain.
+   * Set during the turn that finally proposes a postponed batch: whether that batch is the timer's or has callers'
+   * commands. Nothing else may be proposed first, because the batch's code would then have run in vain.
    */
   resumes: Work | null = null;
   /** Whether the machine is preparing commands between two turns. */
@@ -117,8 +117,8 @@ export class Preparation {
   }
 
   /**
-   * Returns the entries for each of these commands, or for the first of them only. Nothing else may be proposed before these
-   * entries.
+   * Returns the entries for each command. The result may cover only the commands at the start of the list. Nothing else
+   * may be proposed before these entries.
    */
   entriesFor(what: Work, commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
     const { raft, applier, budget } = this;

@@ -43,9 +43,15 @@ export interface CommandSequence {
   readonly stopsAtRefusal?: boolean;
   /** Whether each result is dropped at once, instead of waiting for those of the other commands. */
   readonly omitsResults?: boolean;
-  /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
+  /**
+   * Set once a command has been refused and has stopped the sequence. Commands that are offered later get this refusal.
+   * Commands that were already queued precede the refused command, so they are still proposed.
+   */
   stoppedBy?: Refused;
-  /** `Attempt.write` if the call is an attempt of a write, or the name that a stream shares with those that it replaces. */
+  /**
+   * The id of the write (`Attempt.write`) if the call is an attempt of a write. For a stream it is the stream's name,
+   * which it shares with the earlier streams that it replaces.
+   */
   readonly write?: string | undefined;
   /** Whether that write is one command, and nothing follows it. */
   readonly isSingle?: boolean;
@@ -75,7 +81,10 @@ interface QueuedProposal {
   readonly sequence: CommandSequence;
   /** Its work (`StateMachine.workOf`). Missing until it is needed. */
   work?: number;
-  /** What it may add to the storage, or why it does not fit. Missing until it is taken. */
+  /**
+   * How many bytes the command may add to the storage, or why it does not fit. Missing until the command is selected
+   * for a batch.
+   */
   addedBytes?: number | Refused;
   /** The term in which the leader accepted the command. It is not proposed in any other term. */
   readonly term: number;

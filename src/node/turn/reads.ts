@@ -95,7 +95,10 @@ export class ReadRequests {
     return this.waitForLeader(request, minIndex, nowMs);
   }
 
-  /** Settles when this leader has proof that it still led now. Call it before or within a turn. */
+  /**
+   * Settles `waiting` once a majority has confirmed that this node was still the leader at the time of this call. Call
+   * it before or within a turn.
+   */
   afterProof(waiting: Waiting, nowMs: number): void {
     const { raft, waiters } = this.driver;
     const context = waiters.addRead(this.unconfirmed, { ...waiting, query: null, minIndex: 0, askedAtMs: nowMs });

@@ -12,7 +12,10 @@ import { firstGuardedRules } from "../../../raft/entry.ts";
 import type { Raft } from "../../../raft/raft.ts";
 import type { Report } from "../note.ts";
 
-/** For so long commands wait for peers that can't compare yet: half of a call's default timeout. */
+/**
+ * The longest time that commands wait for peers that can't compare their states yet. It is half of a call's default
+ * timeout.
+ */
 const maxAwaitedMs = 5000;
 
 export interface CheckOutcome {
@@ -48,7 +51,9 @@ export class CommandHold {
     return this.hasBlocked && this.mayDiffer === true;
   }
 
-  /** Called while commands are queued. The first check shows whether any state may differ. */
+  /**
+   * Returns whether the queued commands must still wait. They need not once a check has shown that no state may differ.
+   */
   holds(isDisputed: boolean, nowMs: number): boolean {
     if (this.mayDiffer === false) return false;
     this.hasBlocked = true;
@@ -64,8 +69,9 @@ export class CommandHold {
 }
 
 /**
- * Whether the log may have commands from before these rules. Only the first command counts, because the entries before
- * it can have earlier rules in a new group, too.
+ * Whether the log may have commands that were written under an earlier version of the state machine's behaviour than
+ * `rules`, or than `firstGuardedRules` if that is lower. Only the first command is examined. The entries before it show
+ * nothing, because they can have earlier rules even in a new group.
  */
 export function mayHaveEarlierCommands(log: Raft["log"], rules: number): boolean {
   if (log.firstIndex > 1) return true;
