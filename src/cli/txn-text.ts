@@ -87,7 +87,10 @@ export function parseCompare(line: string): Compare {
   return { ...about, op: "<", to: op === ">" || op === "!=" ? Number.MAX_SAFE_INTEGER : 0 };
 }
 
-/** raftctl prints ids in decimal. Letters, or 16 digits with a leading zero, show an id that etcdctl has printed. */
+/**
+ * Converts a lease id to decimal, the form that raftctl prints. etcdctl prints ids in hexadecimal, so an id is read
+ * that way if it has letters, or 16 digits with a leading zero.
+ */
 function leaseOf(text: string, line: string): string {
   if (/^(?!0\d{15}$)\d+$/.test(text)) return text;
   if (/^[\da-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`).toString();
@@ -119,7 +122,8 @@ interface Parts {
   readonly line: string;
   readonly operands: readonly string[];
   /**
-   * The value of each flag. A switch, which is a flag without a value, has an empty one, and is missing if it is off.
+   * The value of each flag. A switch, which is a flag without a value, maps to an empty string if it is on, and is
+   * missing if it is off.
    */
   readonly flags: ReadonlyMap<string, string>;
   /**

@@ -38,7 +38,10 @@ export function isFlag(word: string): boolean {
   return /^-./s.test(word) && !/^-(?:\d+|\d*\.\d+)(?:e[+-]?\d+)?$/.test(word);
 }
 
-/** Word processors and web pages replace `--` with other dashes, and put invisible characters before it. So do Japanese input methods. */
+/**
+ * Matches a mistyped dash at the start of a word. Word processors, web pages and Japanese input methods replace `--`
+ * with other dashes, or put invisible characters before it.
+ */
 const dashes = /^(?!-+(?:[\0-\x7f]|$))[\s\p{Cf}]*[\p{Pd}\u2043\u2212\u2500\u2501\u30FC\uFF70]+/u;
 
 /** The name of the option that a word may stand for, such as `prefix` for `—prefix`. Undefined unless it has such a dash. */

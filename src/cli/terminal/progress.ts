@@ -9,7 +9,7 @@ const barWidth = 20;
 
 export class Progress {
   private readonly task: string;
-  /** Undefined if it is not known. */
+  /** The amount of work in the whole task, or undefined if that is not known. */
   private readonly total: number | undefined;
   private readonly format: (amount: number) => string;
   private readonly startMs = performance.now();
@@ -50,7 +50,7 @@ export class Progress {
   }
 }
 
-/** Frees the line of any progress for other output. The next update shows the progress again. */
+/** Erases the progress line, so that other output can be printed. The next update shows the progress again. */
 export function clearProgress(): void {
   if (process.stderr.isTTY) process.stderr.write("\r\u001B[K");
 }

@@ -19,6 +19,7 @@ const limits = [
   { requests: 180, windowMs: 1000 },
   { requests: 1150, windowMs: 300_000 },
 ] as const;
+/** If Cloudflare reports that at most this many requests remain, the next request waits until the limit is reset. */
 const spareRequests = 10;
 const blockSeconds = 300;
 /** The code of a used-up daily quota. It comes with a 429, like the rate limit, but lasts until the next day. */
@@ -53,7 +54,10 @@ export class CloudflareApi {
     this.warn = warn;
   }
 
-  /** Retries after a lost connection, a server error or the rate limit, and throws at a spent quota. Call it once at a time. */
+  /**
+   * Sends a request, and retries it after a lost connection, a server error or the rate limit. Throws if the daily
+   * quota is used up. Calls of this method must not overlap.
+   */
   async send(method: string, path: string, body?: object): Promise<Reply> {
     for (let attempt = 1; ; attempt += 1) {
       await this.waitForSlot();

@@ -23,7 +23,10 @@ interface BulkValues {
 }
 
 const maxNameBytes = 512;
-/** Halving a refused bulk read any further could cost more requests than it saves. */
+/**
+ * A refused bulk read is retried in two halves if it has at least this many keys. Splitting a smaller read could cost
+ * more requests than it saves.
+ */
 const minHalvedKeys = 16;
 /**
  * In a namespace with at most this many keys, each value is read by itself, as bytes. A trial run and the final one
@@ -46,7 +49,10 @@ export class NamespaceSide implements Side {
     this.isOneByOne = isOneByOne;
   }
 
-  /** Only a missing cursor ends the list: a page of deleted keys is empty. */
+  /**
+   * Yields the names of all keys. A page whose keys were all deleted is empty, so the list ends only at a page without
+   * a cursor.
+   */
   async *list(): AsyncGenerator<string, void> {
     this.listed.clear();
     let cursor = "";

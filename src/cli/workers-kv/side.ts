@@ -9,7 +9,9 @@ import { createHash } from "node:crypto";
 import type { Json } from "../../client/index.ts";
 import { maxStoredValueBytes } from "../bytes.ts";
 
-/** Workers KV has no revisions, so only the content shows whether a key has changed. */
+/**
+ * Identifies the content of a key. Workers KV has no revisions, so only the content shows whether a key has changed.
+ */
 export interface Version {
   readonly checksum: string;
   /** In seconds since 1970. */
@@ -26,7 +28,7 @@ export interface Item extends Version {
   readonly modRevision?: number;
 }
 
-/** Null stands for a missing key. */
+/** A change of one key from `previous` to `item`. In both fields, null means that the key does not exist. */
 export interface Write {
   readonly name: string;
   readonly item: Item | null;
@@ -35,7 +37,7 @@ export interface Write {
 
 export interface Side {
   readonly name: "Workers KV" | "the store";
-  /** A key with less time left gets this TTL. */
+  /** The shortest TTL that this side accepts. A key that expires sooner is written with this TTL. */
   readonly minTtlSeconds: number;
   list(): AsyncIterable<string>;
   /** Takes at most `maxReadKeys` names. */

@@ -16,7 +16,10 @@ import type { Side, Version } from "./side.ts";
 export interface KeyState {
   readonly name: string;
   readonly shared: Version | null;
-  /** A write that may have taken effect. After an interruption, it must not count as a write of the application. */
+  /**
+   * A write of `sync-kv` that may have taken effect. If the run is interrupted, the next run must not count this write
+   * as a change by the application.
+   */
   readonly pending?: { readonly side: Side["name"]; readonly version: Version | null };
   /** The earlier versions that Workers KV may still return after a write. raftctl 0.4.0 ignores this field. */
   readonly cached?: Cached | undefined;
@@ -45,7 +48,11 @@ export class SyncState {
     this.path = path;
   }
 
-  /** @param move identifies the two sides */
+  /**
+   * Reads the state file, or creates it.
+   *
+   * @param move identifies the namespace, group and prefix. A file that was written for others is refused.
+   */
   static async open(path: string, move: object): Promise<SyncState> {
     const state = new SyncState(path);
     const header = JSON.stringify({ format: 1, ...move });

@@ -79,7 +79,10 @@ export function namesWith(wanted: Outcome, { outcomes }: SyncResult): string[] {
   return [...outcomes.keys()].filter((name) => outcomes.get(name) === wanted);
 }
 
-/** A side that was reset looks as if the application had deleted every key. The other side may then have the only copy. */
+/**
+ * Throws if the source is empty, or if a side has lost all keys of the earlier runs. A side that was reset looks as if
+ * the application had deleted every key, and the other side may then have the only copy.
+ */
 function refuseEmptySide({ source, target, state }: Sync, names: Names): void {
   const [empty, others] = names.source.size === 0 ? [source, names.target] : [target, names.source];
   if (names.source.size > 0 && names.target.size > 0) return;
@@ -96,7 +99,10 @@ function refuseEmptySide({ source, target, state }: Sync, names: Names): void {
   }
 }
 
-/** On the way back, a forgotten prefix would fill the namespace with all keys of the group, under wrong names. */
+/**
+ * Refuses a first copy from the store to a namespace that has keys, but none in common with the store. If the user has
+ * omitted the prefix, that copy would fill the namespace with all keys of the group, under wrong names.
+ */
 function refuseUnrelatedNamespace({ target, state, onConflict }: Sync, names: Names): void {
   if (target.name !== "Workers KV" || onConflict !== "conflict" || state.keys.size > 0) return;
   if (names.target.size === 0 || [...names.source].some((name) => names.target.has(name))) return;
