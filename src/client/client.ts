@@ -65,7 +65,10 @@ export class RaftClient {
   private readonly api: Api;
   /** A function, so that a client that is printed does not show its token. */
   private readonly options: () => ConnectOptions;
-  /** The clients of the partitions in use, by index. Each has its own bookmark and stream. */
+  /**
+   * The clients that were created for partitions, by the partition's index. Each has its own `bookmark`, and its own
+   * WebSocket for the option `stream`.
+   */
   private readonly opened = new Map<number, RaftClient>();
 
   /**

@@ -42,8 +42,8 @@ const passing = new Set([
   "role_unchanged",
 ]);
 /**
- * The errors that are retried up to `maxRetries` times. While one node is missing, a single late response of another
- * causes them.
+ * The errors that are retried up to `maxRetries` times. While one node is missing, a single late response from a second
+ * node is enough to cause such an error.
  */
 const momentary = new Set(["quorum_at_risk", "no_leader", "timeout", "unavailable"]);
 const maxRetries = 5;
@@ -80,7 +80,11 @@ export function findSuccessor<Node extends Pick<Member, "id">>(
   return members.find(({ id }) => id === stem || id.startsWith(`${stem}-`));
 }
 
-/** @param replaced the old node as it was at the start */
+/**
+ * Returns the next step in the replacement of a node by its successor.
+ *
+ * @param replaced the old node as it was at the start
+ */
 export function nextReplacementChanges(
   members: readonly Member[],
   replaced: Pick<Member, "id" | "role">,

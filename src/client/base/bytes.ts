@@ -32,7 +32,10 @@ export function lengthOf(value: Bytes): number {
   return value.length > maxValueBytes ? value.length : utf8(value).length;
 }
 
-/** Call it before a value is copied or encoded. That takes several times its size, and a Worker has 128 MB. */
+/**
+ * Throws `too_large` if a value exceeds the store's limit. Call it before the value is copied or encoded, because those
+ * steps take several times its size, and a Worker has 128 MB.
+ */
 export function checkValueBytes(bytes: number, subject = "`value`"): void {
   if (bytes <= maxValueBytes) return;
   const advice = "For a value above 1 MiB, use R2: see docs/build/recipes.md#keep-large-files-in-r2.";

@@ -114,7 +114,10 @@ export function errorOf(
   return new RaftError(String(code), text, { ambiguous: ambiguous === true, facts });
 }
 
-/** The API names fields in its own way, such as `then[0].put.content_type`. */
+/**
+ * Replaces the HTTP API's field names in a message with the client's. For example, `then[0].put.content_type` becomes
+ * `success[0].put.contentType`.
+ */
 function inCallerNames(message: string): string {
   return message
     .replaceAll(/\bthen(?=\[|,)/g, "success")

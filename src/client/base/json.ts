@@ -103,8 +103,8 @@ function metadataOf(given: unknown): unknown {
 /** Fields whose value is the name of a field. */
 const namingFields = ["target", "sort"];
 /**
- * The fields that can be bytes, by the field that names their encoding. If one of a group is sent in base64, all must
- * be.
+ * Each row has a field that names an encoding, and the fields to which that encoding applies. So if one field of a row
+ * is sent in base64, the others must be too.
  */
 const encodings = [
   ["key_encoding", ["key", "prefix", "start", "end"]],

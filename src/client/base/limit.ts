@@ -9,7 +9,7 @@
 /** A timer with a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;
 
-/** The option may be text, because it often comes from a variable. */
+/** Returns the option `timeoutMs` as a number. It may be text, because it often comes from an environment variable. */
 export function timeoutOf({ timeoutMs }: { readonly timeoutMs?: unknown }, defaultMs: number): number {
   return Number(timeoutMs ?? defaultMs);
 }
@@ -59,9 +59,11 @@ export class Limit {
 }
 
 /**
- * Waits in the present request, and returns undefined after `ms` or at the signal.
+ * Waits until `ms` have passed or the signal aborts, and then returns undefined. In a Worker, the timer belongs to the
+ * request that calls this function.
  *
- * @param start may end the wait earlier with a value, also from another request
+ * @param start receives a function that ends the wait early, with a value to return. Another request may call that
+ * function too.
  */
 export async function pause<Value = undefined>(
   ms: number,

@@ -22,7 +22,10 @@ function boundOf(error: unknown): "min" | "max" | undefined {
   return code === "number_below_min" ? "min" : code === "number_above_max" ? "max" : undefined;
 }
 
-/** Adds the key, the step and the bound to the refusal of an increment. They are text, as a sum is in JSON. */
+/**
+ * If the error says that an increment has passed a bound, adds the key, the amount and the bound to its `facts`. All
+ * three are strings, like a sum in the API's JSON.
+ */
 export function addSumFacts(error: unknown, increment: Increment): void {
   const bound = boundOf(error);
   if (bound === undefined) return;
@@ -48,8 +51,9 @@ export function incrementsIn(txn: Txn): Increment[] {
 }
 
 /**
- * Like `addSumFacts`, for a transaction. If several increments have that bound, it reads their keys, and names the first one
- * whose sum is beyond it. If the read fails, or if all sums fit by then, it adds nothing.
+ * Like `addSumFacts`, for a transaction. The error says whether a `min` or a `max` was passed. If several increments
+ * have such a bound, this reads their keys, and names the first increment whose sum would pass its bound. If the read
+ * fails, or if all sums fit by then, it adds nothing.
  */
 export async function findSumFacts(
   refusal: unknown,

@@ -1,4 +1,4 @@
-/** Reads the values that do not have their bytes at hand: blobs, files and streams. */
+/** Reads blobs, files and streams into bytes, so that they can be stored as values. */
 
 import { bytesOf, checkValueBytes, isBytes, lengthOf } from "./bytes.ts";
 import { RaftError } from "./errors.ts";

@@ -104,7 +104,10 @@ export class CollectionKeys {
     throw invalid("Numeric keys have no `prefix`. List them with `start` and `end`, or watch one `key`.");
   }
 
-  /** A bound may be computed, as `Date.now() / 1000` is. The next whole number selects the same keys. */
+  /**
+   * Returns the store's key for the `start` or `end` of a range. A numeric bound may have a fraction, as
+   * `Date.now() / 1000` does. It is rounded up, which selects the same keys.
+   */
   #bound(given: unknown): string {
     if (this.#type !== "number") return this.stored(given);
     const number = Math.ceil(numberOf(given));
@@ -117,7 +120,10 @@ export class CollectionKeys {
   }
 }
 
-/** An id is a bigint if it comes from `increment`, and text if it comes from a URL. Returns NaN for other values. */
+/**
+ * Converts a key to a number, or returns NaN if it is not numeric. An id is a bigint if it comes from `increment`, and
+ * text if it comes from a URL, so both are accepted.
+ */
 function numberOf(key: unknown): number {
   const isDigits = typeof key === "string" && decimal.test(key);
   return typeof key === "number" || typeof key === "bigint" || isDigits ? Number(key) : NaN;

@@ -2,7 +2,7 @@
 
 import { isObject, jsonText } from "../base/json.ts";
 
-/** The way to a field. It is empty for the whole value. */
+/** The names and indexes that lead to a nested field. The path of the whole value is empty. */
 export type Path = readonly PropertyKey[];
 
 type Fields = Record<PropertyKey, unknown>;
@@ -57,12 +57,18 @@ export function isEqual(one: unknown, other: unknown): boolean {
   return differences(one, other).length === 0;
 }
 
-/** Maps and sets show their content in a loop. Dates, URLs and most other instances show it in their JSON. */
+/**
+ * Returns a form in which an instance of a class can be compared: the elements of an iterable, such as a map or a set,
+ * and the JSON of any other instance, such as a date or a URL.
+ */
 function contentOf(instance: object): unknown {
   return Symbol.iterator in instance ? [...(instance as Iterable<unknown>)] : lossyText(instance);
 }
 
-/** JSON without a warning about what it loses, for callers that compare the result. */
+/**
+ * Serializes a value as JSON, without the usual warnings about data that JSON loses. It is for callers that compare the
+ * result.
+ */
 export function lossyText(value: unknown): string {
   return jsonText(value ?? null, (_, one) => (typeof one === "bigint" ? String(one) : one));
 }

@@ -99,7 +99,10 @@ export class KeySchema {
     return this.#outputOf(await this.#checkParsed(copyOf(given)));
   }
 
-  /** Returns the JSON of an output. It may read as another value. */
+  /**
+   * Returns the JSON for an output of the schema. Decoding that JSON may give a different value, which `misread`
+   * detects.
+   */
   async jsonOf(output: unknown): Promise<unknown> {
     return JSON.parse(lossyText((await this.#checkParsed(output)).input));
   }

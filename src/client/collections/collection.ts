@@ -110,7 +110,8 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     this.updateEntry = updateEntry;
     this.prefix = prefix;
     this.schema = schema;
-    // Vue leaves a sealed object alone. Its proxies would break a schema's read-only members.
+    // Vue wraps objects in proxies, which would break the read-only members of a schema. It does not wrap a sealed
+    // object.
     Object.seal(this);
   }
 

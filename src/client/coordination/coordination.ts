@@ -73,8 +73,8 @@ export async function revokeLease(api: Api, lease: string, options: CallOptions)
 }
 
 /**
- * Revokes a lease. If a `waiter` is given, returns false if it no longer existed. Servers before 0.4.0 refuse that
- * parameter.
+ * Revokes a lease. If a `waiter` is given, returns false if that waiter was already gone. Servers before 0.4.0 refuse a
+ * request that names a waiter.
  */
 export async function revokeOnce(
   api: Api,
@@ -118,7 +118,7 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
     body: bytesOf(value),
     // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- It may be text from a variable.
     waitMs: Number(waitMs),
-    // A second request with the same lease finds the same place.
+    // A second request with the same lease finds the waiter that the first request has created.
     repeatable: lease !== undefined,
     // If the caller aborts, the server may still grant a lease, whose id is only in the response. So that response is
     // awaited, and the lease revoked. A request that waits needs none of this, because closing its connection ends it.

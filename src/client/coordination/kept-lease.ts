@@ -83,7 +83,11 @@ export async function withLease<Result>(
   return await outlive(kept);
 }
 
-/** Grants a lease, and keeps it during the work. */
+/**
+ * Grants a lease, and renews it during the work.
+ *
+ * @param lost the code of the error that is thrown if the lease is lost
+ */
 export async function keeping<Result>(
   api: Api,
   { ttlMs = defaultTtlMs, signal }: KeepOptions,

@@ -48,7 +48,8 @@ export class RaftObserver implements AsyncIterable<Leadership> {
           lastId = id;
           const { revision } = data as { readonly revision: number };
           const leader = event === "leader" ? holderOf(data as WaiterJson) : null;
-          // After a reconnection the server skips a known leader, but repeats a vacancy.
+          // After a reconnection, the server does not report the same leader again, but it does repeat that there is no
+          // leader. That repetition is dropped here.
           if (leader !== null || !wasVacant) yield { leader, revision };
           wasVacant = leader === null;
         }

@@ -59,12 +59,18 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   }
 }
 
-/** Empty during the work, and for a deleted key. */
+/**
+ * Returns the outcome that the key has in its value, or otherwise in its metadata. Returns an empty string while the
+ * work runs, and for a deleted key.
+ */
 function outcomeIn({ value, metadata }: Entry): string {
   return (value ? textOf(value) : "") || (metadata === null ? "" : jsonText(metadata));
 }
 
-/** Returns the stored outcome. Empty if another caller has claimed the key first. */
+/**
+ * Claims the key, runs the work, and returns the outcome that it has stored. Returns an empty string if another caller
+ * has claimed the key first.
+ */
 async function run(
   api: Api,
   name: string,
@@ -83,7 +89,8 @@ async function run(
         return claim.lease;
       },
     });
-    // If no outcome can be stored, the claim keeps other callers from repeating the work for as long as possible.
+    // If storing the outcome throws, the lease is left to expire. The claim then keeps other callers from repeating the
+    // work for as long as possible.
     keeper.revocation = "none";
     stored = await store(api, claim, outcomeOf(result), ttlMs, Math.max(leaseTtlMs, api.server.timeoutMs));
     keeper.revocation = afterSuccess;
@@ -98,8 +105,8 @@ async function run(
 }
 
 /**
- * Replaces the claim with the outcome, or with the code of its refusal, and returns what it has stored. The work is done, so
- * an aborted signal does not end this.
+ * Replaces the claim with the outcome, and returns what it has stored. If the store refuses the outcome, the code of
+ * that error is stored instead. The work has already run, so the caller's signal does not abort this function.
  */
 async function store(
   api: Api,

@@ -27,7 +27,10 @@ interface QueuedKey {
   readonly mod_revision?: number;
 }
 
-/** A caller without a place has been refused. `ahead` is null if the store could not be reached. */
+/**
+ * Whether the caller's place is admitted (`held`), and otherwise how many callers are ahead of it. `place` is null if
+ * the caller was refused. `ahead` is null if the store could not be reached.
+ */
 export type QueuePosition =
   | { readonly held: true; readonly place: QueuedKey }
   | { readonly held: false; readonly ahead: number | null; readonly place: QueuedKey | null };

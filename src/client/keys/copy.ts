@@ -60,7 +60,8 @@ export async function copy(
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
-  // With the option `stream`, the whole copy is one call in the client's queue, so no command comes between its pages.
+  // A client with the option `stream` keeps its calls in order in a queue. The whole copy is one call in that queue, so
+  // no other call of the client runs between two pages.
   const request = async (): Promise<CopyResult> => {
     let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
     for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
@@ -96,7 +97,10 @@ function encoded(key: unknown): string {
   return toBase64(bytesOf(key) as Uint8Array);
 }
 
-/** The error of a later page must not claim that the call had no effect. */
+/**
+ * Returns the handler for the error of a page. If earlier pages have already written `keys` keys, the error must not
+ * claim that the call had no effect. So the handler marks it as ambiguous, and adds that number.
+ */
 function after(keys: number): (error: unknown) => never {
   return (error) => {
     if (keys === 0 || !(error instanceof RaftError)) throw error;

@@ -32,8 +32,8 @@ export type Listing = Promise<ListResult<ClientEntry>> & AsyncIterable<ClientEnt
 /** The store's limit for one request. */
 const maxGetKeys = 100;
 /**
- * After a part with fewer bytes than this, the next one has twice as many keys. It is a quarter of the largest
- * response.
+ * If the values of a part have fewer bytes than this, the next part has twice as many keys. This size is a quarter of
+ * the largest response.
  */
 const smallPartBytes = 2 * 1024 * 1024;
 
@@ -62,7 +62,7 @@ export async function getMany(
       return getPart(api, part, at, isShort && part.length === keys.length ? options : call);
     });
   } catch (error) {
-    // Servers before 0.8.0 refuse that parameter.
+    // Servers before 0.8.0 refuse the parameter `revision` of `POST /get`.
     if (sentRevision !== undefined && hasCode(error, "invalid_parameter")) return await withTxns();
     throw error;
   }
@@ -117,7 +117,7 @@ function getPart(
   });
 }
 
-/** Its entries have no `updatedAt`. */
+/** Reads keys with a transaction. Unlike those of `getPart`, the entries have no `updatedAt`. */
 async function getWithTxn(
   api: Api,
   keys: readonly Bytes[],

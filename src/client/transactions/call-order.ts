@@ -50,7 +50,7 @@ export class CallOrder {
     return [...this.#queues.keys()];
   }
 
-  /** Runs a step that takes no time: at once, unless it must wait for earlier calls of its key. */
+  /** Runs a synchronous step of a call. It runs at once, unless it must wait for earlier calls of its key. */
   step<Result>(id: KeyId, step: () => Result): Result | Promise<Result> {
     return this.#queues.has(id) && !this.mayBeNested(id) ? this.queue(id, async () => await step()) : step();
   }
@@ -72,7 +72,10 @@ export class CallOrder {
     });
   }
 
-  /** Marks a request, or the reading of a blob. Reads keep their order for as long as it takes. */
+  /**
+   * Registers pending work of the library, such as a request or the reading of a blob. Until that work ends, waiting
+   * reads stay in their queues, however long it takes.
+   */
   working<Result>(work: Promise<Result>): Promise<Result> {
     const end = (): void => {
       this.#work.delete(work);
@@ -119,8 +122,10 @@ export class CallOrder {
   }
 
   /**
-   * The function of an update may itself call the transaction, for example to list its collection. If that call waited for the
-   * update, neither would end. A call does not show where it comes from, so none waits for an update while such a function runs.
+   * Whether a call of this key may come from within the function of an update, in which case it must not wait in the
+   * queue. That function may itself call the transaction, for example to list its collection. If the call waited for
+   * the update, neither would end. A call does not show where it comes from, so no call waits for an update while such
+   * a function runs.
    */
   mayBeNested(id: KeyId): boolean {
     return this.#functions > 0 && this.#queues.get(id)?.hasUpdate === true;

@@ -17,12 +17,12 @@ import type { Api } from "../transport/api.ts";
 import type { Call } from "./commit.ts";
 import type { TransactionRun } from "./transaction.ts";
 
-/** A receipt that the server can't attribute by the tokens alone. */
+/** A receipt of another token. The tokens alone don't show the server whether this call repeats its transaction. */
 export interface Candidate {
   readonly revision: number;
   /** The keys that both tokens could write, as far as the server knows. */
   readonly prefixes: readonly string[];
-  /** Null unless the caller may have the result. */
+  /** The receipt's entry, which has the transaction's result. Null if the caller may not read that result. */
   readonly item: unknown;
 }
 

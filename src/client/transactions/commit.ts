@@ -22,7 +22,10 @@ export interface Call {
   readonly timeoutMs: number;
 }
 
-/** Runs a call of several requests within its `timeoutMs`. In a Worker it goes on if the visitor leaves. */
+/**
+ * Runs a call of several requests within its `timeoutMs`. In a Worker, the call continues for a while even if the
+ * Worker's own request is canceled (`outlive`).
+ */
 export async function inCall<Result>(options: CallOptions, run: (call: Call) => Promise<Result>): Promise<Result> {
   const timeoutMs = timeoutOf(options, defaultTimeoutMs);
   const [end, endMs] = [new Limit(options.signal, timeoutMs), Date.now() + timeoutMs];
@@ -47,12 +50,12 @@ export async function inCall<Result>(options: CallOptions, run: (call: Call) => 
 }
 
 /**
- * Transactions that go to the store together, each with a revision of its own.
+ * One or more transactions that are sent together, as the lines of one request to `/batch`. Each gets its own revision.
  *
- * Even a single one is sent as a line of `/batch`, and not to `/txn`. The store remembers the idempotency key of a line
- * whose compares have failed, but not that of such a request to `/txn`. The compares may hold again later, when another
- * caller's priority key has expired or a key has been deleted. A delayed copy of the request would then take effect in
- * addition to the commit of the next run.
+ * Even a single transaction is sent this way, and not to `/txn`. If its compares fail, the store remembers the
+ * idempotency key of a line, but not that of a request to `/txn`. The compares may hold again later, for example when a
+ * key has been deleted, or another caller's priority key (`priority.ts`) has expired. A delayed copy of a request to
+ * `/txn` would then take effect, although the caller has meanwhile run its function again and committed that run.
  */
 export class Commit {
   readonly #lines: readonly Txn[];

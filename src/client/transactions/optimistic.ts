@@ -42,8 +42,8 @@ interface Context {
 }
 
 /**
- * A large commit is split into nested transactions of this many compares or writes. A nested one may use only the
- * operations that the outer one leaves, so each gets half of the limit.
+ * A large commit is split into nested transactions of this many compares or writes. The store counts the operations of
+ * the outer transaction against the limit of a nested one, so each level gets half of that limit.
  */
 const chunkLength = maxOperations / 2;
 /**
@@ -102,7 +102,8 @@ async function attempt(
     result = await unlessAborted(run.perform(work), call.signal, () => giveUp(run));
   } catch (error) {
     if (hasCode(error, "compacted")) return undefined;
-    // A concurrent call with the same key may have committed since the lookup, and the work may have failed on its writes.
+    // A concurrent call with the same idempotency key may have committed since the receipt was looked up. `work` may
+    // then have failed because it read that call's writes, so that call's result is returned instead.
     const first = await receipt
       ?.find(api, call)
       .then((found) => found ?? repeated())
@@ -119,7 +120,8 @@ async function attempt(
 
 /** Ends a run whose function has not returned by the end of the call. */
 async function giveUp(run: TransactionRun): Promise<never> {
-  // A long report that has done its reads can still succeed, so only a run that writes is ended.
+  // A function that only reads, such as a long report, can still succeed after the deadline if it has done its reads.
+  // So the run is ended only once it has made a write.
   await run.writing;
   // If the function waits for a request, the error of that request is more precise.
   await settling();

@@ -55,11 +55,11 @@ export class Priority {
   }
 
   /**
-   * Waits after a lost conflict until the next run should begin. If that run has priority, returns the entries of
-   * `wanted`.
+   * Waits after a lost conflict until the next run should begin. If that run gets priority, the same request reads the
+   * keys in `wanted`, and their entries are returned.
    *
-   * @param contested the keys at which to take priority. Empty for a caller that only writes, because such callers
-   * would block each other from then on if they took it
+   * @param contested the keys at which to take priority. It is empty for a caller that only writes. If such callers
+   * took priority, they would block each other from then on
    */
   async afterLoss(contested: readonly KeyId[], wanted: readonly KeyId[]): Promise<Reads | undefined> {
     this.losses += 1;
@@ -81,8 +81,8 @@ export class Priority {
   }
 
   /**
-   * Returns a write that takes priority within a commit, and a compare by which later lines of that commit see that it
-   * has happened.
+   * Returns a write that takes priority at a key within a commit. A commit is a batch of transactions, its "lines", and
+   * later lines can check with `isTaken` that this write has happened.
    */
   takeInCommit(id: KeyId): { readonly take: Operation; readonly isTaken: Compare } {
     const [name, value] = [nameOf(id), this.#api.nextKey()];

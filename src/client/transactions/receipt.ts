@@ -42,7 +42,7 @@ interface FoundJson {
   readonly receipt?: {
     readonly content_type: string;
     readonly item: unknown;
-    /** Servers before 0.7.0 send none of these. */
+    /** Servers before 0.7.0 send neither this field nor the two below. */
     readonly author_type?: string;
     readonly candidates?: readonly Candidate[];
     readonly other_keys?: readonly unknown[];
@@ -54,15 +54,16 @@ const maxKeyLength = 256;
 const maxResultBytes = 1024 * 1024;
 
 /**
- * A key that the commit writes with its other keys. The store's own idempotency keys can't serve here: they recognize the same
- * request, but a second run reads other values and so sends another one.
+ * A key that the commit writes along with its other keys. The store's own deduplication of requests can't replace it.
+ * That recognizes only an identical request, but a second run of the function reads other values, and so sends a
+ * different request.
  */
 export class Receipt {
   /** The receipts of other tokens at the last lookup. */
   candidates: readonly Candidate[] = [];
   readonly #ttlMs: number;
   readonly #name: string;
-  /** The shared key, which follows from the names alone. */
+  /** The shared key. It is derived from the idempotency key, and for an update also from the updated key. */
   #key: Uint8Array;
   /** The entry of the shared key at the last lookup. */
   #shared: ClientEntry | null = null;

@@ -27,16 +27,20 @@ import type { BatchResult } from "../keys/writing.ts";
 /** The interval at which a waiting caller counts a "beat", by which the others see that its request is still alive. */
 const beatMs = 400;
 /**
- * How long the others wait for a sender without beats before they replace it, or for a function before they commit
- * without it.
+ * How long the callers wait for a sender without beats before they replace it. It is also how long a round waits for a
+ * caller's function before it commits without that step.
  */
 const patienceMs = 1000;
-/** A round takes no further steps after this time, so that it commits before its priority key expires. */
+/**
+ * A round takes no further steps after this time. The sender may hold a priority key (`priority.ts`), which keeps other
+ * commits off the key, and the round must commit before that expires.
+ */
 const maxRoundMs = 500;
 const maxRoundLines = 250;
 /**
- * A round takes no further steps once its values have this size. Each value is sent up to three times: as a write, as
- * the next compare and as a receipt. A batch may have 8 MiB.
+ * A round takes no further steps once its values have this size. The commit is one batch, which may have 8 MiB. It has
+ * each value up to three times: in a write, in the compare of the next step, and in the result that is stored for an
+ * idempotency key.
  */
 const maxRoundBytes = 1024 * 1024;
 /**
@@ -45,7 +49,10 @@ const maxRoundBytes = 1024 * 1024;
  */
 const maxQueues = 1000;
 
-/** Clients share commits only if they agree in both fields, and so in their store, group, rights and author. */
+/**
+ * Identifies the clients whose updates may share a queue. Clients that agree in both fields use the same store and
+ * group, and write with the same rights and as the same author.
+ */
 export interface Sharing {
   readonly route: object;
   readonly settings: string;
@@ -64,7 +71,7 @@ class Queue {
   readonly callers = new Set<Caller>();
   sender: Sender | undefined;
   maxLines = maxRoundLines;
-  /** The number of callers that have joined, and of those that have not left. */
+  /** `joined` counts all callers that have ever joined, and `size` counts the callers that have not left yet. */
   joined = 0;
   size = 0;
 

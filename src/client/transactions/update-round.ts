@@ -26,11 +26,15 @@ export interface Step {
 
 export type Outcome = Pick<Step, "result" | "error">;
 
+/** One caller's step in a round. */
 export interface Link<Caller> {
   readonly caller: Caller;
   readonly step: Step;
   readonly receipt: Receipt | undefined;
-  /** Whether the call began after the read, which may then have missed a write that the caller knows of. */
+  /**
+   * Whether the call began after the round's read of the key. That read may then have missed a write that the caller
+   * has already seen.
+   */
   readonly isLate: boolean;
 }
 

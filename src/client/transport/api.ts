@@ -38,16 +38,20 @@ export class Api {
   readonly server: Server;
   /** Sends commands over a WebSocket. Null for a client that sends each command as a request. */
   readonly pipeline: Pipeline | null;
-  /** Whether this client has seen more than its bookmark says, as after a write of the pipeline, whose replies carry none. */
+  /**
+   * Whether this client has seen a later state than its bookmark names. That happens after a write over the WebSocket,
+   * for example, because those replies carry no bookmark.
+   */
   needsBookmark = false;
   /**
-   * Listeners that are notified when this client begins to revoke a lease or to leave a queue, so that a `Keeper` does
-   * not report that as a loss. `done` rejects unless that call has ended the lease or the place.
+   * Listeners that are notified when this client begins to revoke a lease, or to leave the queue of a lock or an
+   * election. The `Keeper` that renews the lease (`coordination/kept-lease.ts`) listens, so that it does not report
+   * this as a loss. `done` rejects unless the call has really ended the lease or left the queue.
    */
   readonly onRelease = new Set<(released: Released, done: Promise<unknown>) => void>();
   /** The number of reads in flight that were made linearizable because of `needsBookmark`. */
   #marking = 0;
-  /** Empty for none. */
+  /** The id of the session that writes name with their idempotency keys, or an empty string if there is none. */
   readonly #session: string;
   /** The latest bookmark. */
   bookmark: string | undefined;
@@ -96,7 +100,7 @@ export class Api {
       return this.call({ writes: false, isCacheable: true, ...wanted, query, headers }, options, decode);
     };
     if (!this.needsBookmark && this.#marking === 0) return await send(options);
-    // A write that is made meanwhile sets it again.
+    // The flag is cleared before the read is sent, so that a write during the read can set it again.
     this.needsBookmark = false;
     this.#marking += 1;
     try {
@@ -115,7 +119,10 @@ export class Api {
     return this.inOrder({ writes: true, request: (left) => this.writeNow(wanted, left, decode) }, options);
   }
 
-  /** Like `write`, for a call that has reached the front of the queue. */
+  /**
+   * Like `write`, but sends the request at once. It is for a call that has already waited for earlier calls in
+   * `inOrder`.
+   */
   async writeNow<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     const session = this.#session === "" ? {} : { "idempotency-session": this.#session };
     const headers = { ...wanted.headers, "idempotency-key": options.idempotencyKey ?? this.nextKey(), ...session };

@@ -46,7 +46,10 @@ export type CacheMode = "no-store" | "default" | "force-cache";
 
 export interface Server {
   readonly url: string;
-  /** A function, so that a client that is printed does not show it. Empty for none. */
+  /**
+   * Returns the token, or an empty string if there is none. It is a function, so that printing a client does not show
+   * the token.
+   */
   readonly token: () => string;
   readonly group: string | undefined;
   /** Whether the group is a partition, which a request must not create. */
@@ -64,7 +67,7 @@ export interface Server {
   readonly usesBindingTimeout?: boolean;
   /** The maximum number of attempts of a call. */
   readonly attempts: number;
-  /** For reads. Missing: `no-store`. */
+  /** The cache mode that reads pass to `fetch`. Default: `no-store`. */
   readonly cache?: CacheMode | undefined;
 }
 

@@ -69,7 +69,7 @@ export class Pinger {
   #schedulePing(): void {
     this.#state = "idle";
     this.#stopClock();
-    // Browsers delay the timers of a page in the background.
+    // A ping that is due at once uses no timer, because browsers delay the timers of a page in the background.
     if (this.#delayMs === 0) this.#ping();
     else this.#timer = setTimeout(() => this.#ping(), this.#delayMs);
   }
@@ -82,7 +82,10 @@ export class Pinger {
     this.#send("ping");
   }
 
-  /** On a slow line the `pong` may be far behind other data. */
+  /**
+   * Waits for the `pong`. On a slow connection it may be far behind other data, so the wait continues for as long as
+   * any messages arrive.
+   */
   #awaitPong(): void {
     this.#isSilent = true;
     this.#timer = setTimeout(() => (this.#isSilent ? this.#onLost() : this.#awaitPong()), pongTimeoutMs);

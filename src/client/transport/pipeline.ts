@@ -20,7 +20,8 @@ const maxPending = 900;
 const maxPendingChars = 2 * 1024 * 1024;
 const maxMessageChars = 256 * 1024;
 /**
- * A longer command is sent as a request. The server refuses that with an error, whereas it would close the WebSocket.
+ * A longer command is sent as an HTTP request. If the server finds a request too large, it returns an error, whereas
+ * such a line would make it close the WebSocket.
  */
 const maxLineChars = 4 * 1024 * 1024;
 const retryMs = 200;
@@ -34,8 +35,8 @@ const maxRefusals = 3;
 export interface Transports<Result> {
   readonly writes: boolean;
   /**
-   * The call as a line. It is null or missing if only a request can carry the call. With null that request is sent
-   * alone, and consecutive calls without this field are sent concurrently.
+   * The call as a line. If this is null or missing, only a request can carry the call. With null, no other call is in
+   * flight during that request. Consecutive calls in which the field is missing are sent concurrently.
    */
   readonly line?: { readonly operation: JsonObject; decode(reply: JsonObject): Result } | null | undefined;
   request(options: CallOptions): Promise<Result>;
@@ -70,7 +71,10 @@ export class Pipeline {
   /** Whether the queue waits for a connection or for requests. */
   #isBusy = false;
   #isClosing = false;
-  /** Null once a WebSocket has opened. */
+  /**
+   * The number of commands that the server has answered as requests, because no WebSocket could be opened. Null once a
+   * WebSocket has opened.
+   */
   #refusals: number | null = 0;
 
   /** @param openSession makes repeated commands take effect once */

@@ -46,7 +46,10 @@ export async function openSocket(
   }
 }
 
-/** Node 20 has no WebSocket, and that of other runtimes would bypass the caller's `fetch`. */
+/**
+ * Whether the client can use WebSockets in this runtime. Node 20 has none. Outside Workers, a WebSocket is not opened
+ * with `fetch`, so it would bypass a `fetch` that the caller has given.
+ */
 export function hasSockets({ hasOwnFetch }: Server): boolean {
   return isWorker() || ("WebSocket" in globalThis && !hasOwnFetch);
 }
@@ -71,7 +74,10 @@ async function upgraded(
 
 type SocketClass = new (url: string, options?: { readonly headers: Record<string, string> }) => PlainSocket;
 
-/** Browsers have no WebSocket with headers: they take the options for a protocol, and throw. */
+/**
+ * Opens a WebSocket with the runtime's constructor. In a browser, this throws if there is a token: browsers accept no
+ * headers, and take the second argument for the name of a protocol.
+ */
 async function dialed(
   server: Server,
   address: string,
@@ -98,7 +104,10 @@ export class Socket {
   readonly #socket: PlainSocket;
   readonly #signal: AbortSignal;
   readonly #pinger: Pinger;
-  /** A `pong` stays in order with the messages, so that unread messages are not acknowledged. */
+  /**
+   * The unread messages. A `pong` waits here behind the messages before it, so that the `Pinger` does not acknowledge
+   * unread messages.
+   */
   readonly #arrived: string[] = [];
   #wake: () => void = () => {};
 

@@ -81,7 +81,10 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
   private readonly scope: string;
   /** The position of the reader, as the id of a plain watch. Undefined if it must start over. */
   private after: string | undefined;
-  /** The last entry that the reader has. Empty before the first, and undefined after the last. */
+  /**
+   * While the current entries are being listed, the key of the last entry that the reader has received. Empty before
+   * the first entry, and undefined once the list is complete.
+   */
   private lastKey: KeyId | undefined;
 
   /** @hidden */

@@ -57,7 +57,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     this.usesSocket = usesSocket;
     this.query = queryOf(options);
     this.id = after;
-    // A watch from a future revision has ids in the future.
+    // If the watch starts `from` a future revision, its ids are in the future too, and do not show what the store has
+    // reached.
     this.reached = options.from === undefined ? Math.floor(Number(after)) || 0 : 0;
     this.end = new Limit(signal);
     this.messages = resume(() => this.open(), this.end, this.timeoutMs);
@@ -111,7 +112,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   private async *open(): Feed {
     const { server, end, query, id } = this;
     const start = id === undefined ? undefined : pointOf(id);
-    // If a proxy swallows WebSockets, half of the time is left for a stream.
+    // A proxy may silently drop WebSockets. So at the start of the watch, a WebSocket gets half of the timeout to open,
+    // and the rest is left for server-sent events.
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
     const request = { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } };
     const socket = this.usesSocket ? await openSocket(server, request, end.signal, withinMs) : undefined;

@@ -16,7 +16,9 @@ export interface Backup {
   /** The revision of that change. */
   readonly until_revision: number;
   // Missing before 0.8.0.
-  /** The last of its revisions that is not known to be an expiry. */
+  /**
+   * The revision of the backup's last write. Revisions that are known to come from an expiry do not count as writes.
+   */
   readonly written_revision?: number;
   // Null if 0.2.0 made the backup.
   /** The number of keys after its last change, or null if the backup does not record it. */
@@ -61,8 +63,8 @@ export interface ImportOptions extends LoadOptions {
    */
   readonly part?: number | undefined;
   /**
-   * The target's revisions continue above this one, in place of the dump's own. A `part` uses only this option, and
-   * ignores the dump's.
+   * The target's revisions continue above this revision. By default, they continue above the revision that the dump
+   * records. A request with `part` ignores the dump's revision, and uses only this option.
    */
   readonly source_revision?: number | undefined;
   /** Makes a dry run that also counts the keys that differ from the dump. */

@@ -25,7 +25,10 @@ export interface GroupPage {
 export interface GroupListOptions extends PageOptions {
   /** Adds the state, the leader and the size of each group. `limit` is then at most 100. */
   readonly status?: boolean | undefined;
-  /** Only this group and its partitions, in one page. It needs no admin, and excludes `limit`, `cursor` and `status`. */
+  /**
+   * Lists only the group with this name and its partitions, in one page. Such a call needs no admin token, and can't
+   * have `limit`, `cursor` or `status`.
+   */
   readonly name?: string | undefined;
   /** Lists the deleted groups instead. */
   readonly deleted?: boolean | undefined;
@@ -118,7 +121,7 @@ export interface ForceOptions extends CallOptions {
 
 export interface Recovery {
   readonly group: string;
-  /** The survivor. */
+  /** The surviving node, from which the group was recovered. */
   readonly node: string;
   /** The group's id, which changes with each recovery. */
   readonly group_id: string;

@@ -29,9 +29,9 @@ export interface NodeState {
   readonly log?: Readonly<Record<"first_index" | "last_index" | "commit_index" | "applied_index", number>>;
   /** The number of committed entries that the node has not applied. */
   readonly lag?: number;
-  /** The 99th percentile of its round trips with the leader. */
+  /** The 99th percentile of the node's round-trip times with the leader. */
   readonly round_trip_ms?: number | null;
-  /** The median of those round trips. */
+  /** The median of the node's round-trip times with the leader. */
   readonly median_round_trip_ms?: number | null;
   /** The time since it heard from the leader. Null for the leader. */
   readonly last_contact_ms?: number | null;
@@ -49,7 +49,10 @@ export interface NodeState {
    * or `"superseded"` if the group was recovered without it.
    */
   readonly standing?: string;
-  /** Present if it has no space for a snapshot, has deleted its data for one, or has data that differs. */
+  /**
+   * Present if the node has no space for a snapshot, has deleted its data to receive a snapshot, or has data that
+   * differs from that of other nodes.
+   */
   readonly problem?: string;
   /** Present while it waits after repeated failures. */
   readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number };
@@ -102,7 +105,7 @@ export interface Finding {
   readonly advice: string;
   /** The affected nodes. */
   readonly nodes: readonly string[];
-  /** Whether the replacement of these nodes would repair it, and is possible now. */
+  /** Whether replacing the affected nodes would solve the problem, and is possible now. */
   readonly replaceable?: boolean;
 }
 

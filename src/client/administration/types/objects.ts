@@ -33,9 +33,12 @@ export interface ObjectClass {
   readonly left_behind?: {
     readonly count: number;
     readonly objects: readonly (ObjectIdentity & {
-      /** `missing`: it was never restored here. `changed`: it has changed there after the restored backup. */
+      /**
+       * `missing`: the object was never restored in this deployment. `changed`: it has changed in the earlier
+       * deployment since the backup that was restored.
+       */
       readonly reason: "missing" | "changed";
-      /** Whether it has changes there that are in no backup. */
+      /** Whether the object has changes in the earlier deployment that are in no backup. */
       readonly unsaved: boolean;
       readonly last_backup: ObjectBackup | null;
     })[];
@@ -115,6 +118,9 @@ export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "
   readonly class: string;
   /** The backup that was restored. */
   readonly restored: ObjectBackup;
-  /** The backup of the data that was replaced, if there is one. A repeat names that of its first attempt. */
+  /**
+   * The backup of the data that was replaced, if there is one. A repeated call returns the backup that its first
+   * attempt made.
+   */
   readonly saved: ObjectBackup | null;
 }
