@@ -69,19 +69,27 @@ export interface Access extends Grant {
   /** The groups that the caller could use until they were deleted. */
   readonly deletedGroups?: readonly string[];
   /**
-   * For group names that a deleted group had before: the first epoch that the caller may read. A node that has missed
-   * the deletion has an earlier epoch, and must not show this caller the old data.
+   * The first epoch that the caller may read, for each group name that a deleted group had before. An epoch is a number
+   * that distinguishes the groups that have had one name. A node that has missed the deletion has an earlier epoch, and
+   * must not show this caller the old data.
    */
   readonly epochs?: ReadonlyMap<string, number>;
   /**
-   * Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes.
+   * Returns the caller's current rights. Throws an `ApiError` if it has none left, or if they can't be determined. If
+   * this function is missing, the rights never change.
    *
-   * @param maxAgeMs how old the caller's record may be
+   * @param maxAgeMs how old the caller's cached record may be
    */
   readonly renew?: ((maxAgeMs?: number) => Promise<Access>) | undefined;
-  /** Whether the tokens of a name have the same prefixes as the caller. Missing: unknown. */
+  /**
+   * Returns whether the tokens with this name have the same prefixes as the caller. If the function is missing, that
+   * can't be determined.
+   */
   readonly isPeerOf?: (name: string) => Promise<boolean>;
-  /** The distinct lists of prefixes that the tokens of a name have. Missing: unknown. */
+  /**
+   * Returns the distinct lists of prefixes that the tokens with this name have. If the function is missing, they can't
+   * be determined.
+   */
   readonly prefixesOfName?: (name: string) => Promise<readonly Grant["prefixes"][]>;
   /**
    * The prefixes that its token had before. They grant nothing. But the stored results of its earlier transactions, the
@@ -113,7 +121,7 @@ async function presentAccess(access: Access, group: string): Promise<Access> {
   return present;
 }
 
-/** Calls `work` with what the caller may do at present. Undefined: everything. */
+/** Calls `work` with the caller's current rights, or with undefined if the caller may do everything. */
 export function authorized<Value>(
   { access, group }: { readonly access?: Access | undefined; readonly group: string },
   work: (access: Access | undefined) => Promise<Value>,

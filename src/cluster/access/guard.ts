@@ -68,7 +68,10 @@ const beyond = {
   known: "send a request that this version cannot check",
 } as const;
 
-/** Returns the command as the caller may propose it, still without its origin. Throws `forbidden` if it may not. */
+/**
+ * Returns the command as the caller may propose it, or throws `forbidden`. The command's "origin", its author and
+ * quota, is not added here.
+ */
 export async function permitCommand(access: Access, bytes: Uint8Array, lookup: LeaseLookup): Promise<Uint8Array> {
   const command = decodeCommand(bytes);
   if (command === undefined) throw forbidden(access, beyond.known);
@@ -110,8 +113,9 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
 /**
  * Returns each command as `permitCommand` does, or its error.
  *
- * @param areLines whether the commands must keep their order in a retry. If the check of one fails for another reason
- * than `forbidden`, the later ones then get its error too, because the retry may propose it
+ * @param areLines whether the commands must keep their order in a retry. If the check of such a command fails with
+ * another error than `forbidden`, a retry may still propose it. So the later commands get the same error, and do not
+ * overtake it
  */
 export async function permitCommands(
   access: Access,

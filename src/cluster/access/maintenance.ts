@@ -15,7 +15,10 @@ const closed = "closed for maintenance, because RAFT_MAINTENANCE is";
 const closedObjects = `Replicated objects are ${closed} "all".`;
 const maxCauses = 8;
 
-/** `wrangler deploy --var` gives text. A mistyped value closes the store. */
+/**
+ * Whether the store is closed. `wrangler deploy --var` sets the variable as text, so `"false"` counts as false. Any
+ * other value, even a mistyped one, closes the store.
+ */
 export function isInMaintenance({ RAFT_MAINTENANCE: given = false }: Variables): boolean {
   return given !== false && given !== "false";
 }
@@ -71,7 +74,10 @@ export function refuseObjectCall(env: Variables): void {
   if (maintenanceOf(env) === "all") throw closedObjectError();
 }
 
-/** Whether an error or one of its causes is such a refusal. Only the message survives every kind of binding. */
+/**
+ * Whether an error or one of its causes is a refusal because of maintenance. This tests the message, because no other
+ * part of an error survives every kind of binding.
+ */
 export function isMaintenanceRefusal(error: unknown, depth = 0): boolean {
   if (!(error instanceof Error) || depth > maxCauses) return false;
   return error.message.includes(closed) || isMaintenanceRefusal(error.cause, depth + 1);
@@ -86,5 +92,8 @@ export function reopeningPauseMs(lateMs: number): number {
   return Math.max(30_000, lateMs / 30);
 }
 
-/** The caller of a socket that was opened during maintenance, which only `API_TOKEN` can do. No stored token has such an id. */
+/**
+ * The caller's id that marks a WebSocket which was opened during maintenance, as only `API_TOKEN` can do. No stored
+ * token has such an id.
+ */
 export const operatorCaller = "(operator)";

@@ -53,7 +53,10 @@ export const boundsOf = oncePerRanges((ranges) =>
   ranges.map(({ from, to }): KeyBounds => [bytesFromLatin1(from), bytesFromLatin1(to)]),
 );
 
-/** The memory of a caller's rights. Its requests share `bytes` as long as they have the same object. */
+/**
+ * The memory that a caller's rights take in the isolate. Requests that have the same `RightsMemory` object count its
+ * `bytes` only once.
+ */
 export interface RightsMemory extends Shared {
   /** What the ranges add to an open call, such as the check of a lease or a write with a quota. */
   readonly callBytes: number;
@@ -64,7 +67,11 @@ const rangeBytes = 768;
 /** Ranges add nothing to the memory of a call up to this size, because the usual estimate for a request includes it. */
 const freeCallBytes = 1024;
 
-/** @param otherBytes the rest of the rights */
+/**
+ * Estimates the memory of rights with these ranges.
+ *
+ * @param otherBytes the memory that the rights take apart from the ranges
+ */
 export function memoryOfRights(ranges: readonly KeyRange[], otherBytes = 0): RightsMemory {
   const length = ranges.reduce((sum, { from, to }) => sum + from.length + to.length + 8, 0);
   return {

@@ -54,7 +54,10 @@ export function includesAll(outer: Prefixes, inner: Prefixes): boolean {
   return inner.every((prefix) => outer.some((other) => prefix.startsWith(other)));
 }
 
-/** Leaves out the prefixes that others include, and returns the one that covers the location as `home`. */
+/**
+ * Splits a caller's prefixes into `home`, the prefix that covers the location's name, and the `others`. A prefix that
+ * lies within another one is left out.
+ */
 export function splitAt(
   { name }: ReceiptLocation,
   prefixes: Prefixes,
@@ -101,8 +104,9 @@ export async function signedType({ scope }: Access): Promise<string> {
 }
 
 /**
- * Where and how the caller stores its receipt. For an author's receipt, `authorType` lists the prefixes behind its digest, if they
- * fit. A client of 0.6.0 does not know that field, and stores the plain type.
+ * Returns the key and the content type with which the caller stores its receipt. For a receipt at an author's key,
+ * `authorType` is the content type to use. It lists the prefixes from which the key's digest was made, unless the list
+ * is too long. A client of 0.6.0 does not know that field, and stores `plainType`.
  */
 export async function storageOf(
   access: Access | undefined,
@@ -120,7 +124,10 @@ export async function storageOf(
   return { key, contentType: plainType, authorType: listed.length > maxContentTypeLength ? signed : listed };
 }
 
-/** The prefixes that the type of an author's receipt lists. Its client can write any type, so only the digest proves them. */
+/**
+ * Returns the prefixes that are listed in the content type of a receipt at an author's key. A client can write any
+ * content type, so the list is proven only if it matches the digest in the key.
+ */
 export function listedPrefixes({ name }: ReceiptLocation, contentType: string): Prefixes | undefined {
   const [, text] = /; prefixes="(.*)"$/.exec(contentType) ?? [];
   if (text === undefined) return undefined;

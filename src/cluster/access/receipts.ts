@@ -54,7 +54,9 @@ export interface Candidate {
    * transaction counts as a repetition only if it writes a key that the receipt's commit has written.
    */
   readonly prefixes: Prefixes;
-  /** Whether a transaction that stays within `prefixes` gets its result. */
+  /**
+   * Whether the receipt's result may be given to the client, which uses it if its transaction stays within `prefixes`.
+   */
   readonly isOffered: boolean;
 }
 
@@ -94,7 +96,10 @@ export class ReceiptMatcher {
     return [this.asked, ...others].slice(0, maxLocations);
   }
 
-  /** Whether the receipt lists prefixes that rule it out. Many tenants can have receipts in one location, and these need no further read. */
+  /**
+   * Whether the prefixes in the receipt's content type show that it belongs to another tenant. Many tenants can have
+   * receipts in one location, and an unrelated receipt needs no further read.
+   */
   async isUnrelated({ location, item }: StoredReceipt): Promise<boolean> {
     const listed = listedPrefixes(location, item.contentType);
     if (listed === undefined || includesAll(this.prefixes, listed) || includesAll(listed, this.prefixes)) return false;
@@ -120,7 +125,10 @@ export class ReceiptMatcher {
     return second === undefined ? { first, candidates: [] } : { candidates: [{ item: first, ...refused }] };
   }
 
-  /** The caller may read a shared key in any case, so the question is only whose transaction it was. */
+  /**
+   * Decides whose transaction has written a receipt at a shared key. The caller may read a shared key in any case, so
+   * its right to the result needs no check.
+   */
   private async matchShared({ location, item }: StoredReceipt): Promise<Verdict> {
     if (await this.hasSigned(item)) return "first";
     const isOffered = location === this.asked || this.hasNameOf(item);

@@ -52,15 +52,19 @@ export interface Target {
    */
   readonly keepAlive?: KeepAlive | undefined;
   /**
-   * Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since.
+   * Called before each attempt to call the leader. Throws if the attempt must not be made, for example because the
+   * caller has lost its rights since the request began.
    * @hidden
    */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. @hidden */
   readonly access?: Access | undefined;
-  /** Throws if the caller on whose behalf the system group is used has lost the right to that. @hidden */
+  /**
+   * For a call of the system group that is made on a caller's behalf: throws if that caller has lost the right to it.
+   * @hidden
+   */
   readonly authorize?: (() => Promise<void>) | undefined;
-  /** Missing: the caller may send any number of requests. @hidden */
+  /** The limit on the caller's request rate. Without it, the caller may send any number of requests. @hidden */
   readonly rate?: RequestRate | undefined;
   /**
    * The writes that the client's request has sent so far. Without it, an error says only whether its own call may have
@@ -114,8 +118,8 @@ export function groupTarget(
 }
 
 /**
- * The same for a group of the key-value store that a client has named. A caller without limits may name the system group,
- * and the deployment's settings decide whether the first call creates a group.
+ * Like `groupTarget`, for a group of the key-value store that a client has named. A caller with all rights may name the
+ * system group. The deployment's settings decide whether the first call creates a group.
  */
 export function storeTarget(
   ...[env, group, timeoutMs, keepAlive, access, writes]: Parameters<typeof groupTarget>

@@ -15,7 +15,7 @@ import { Backoff, pause } from "../../support/time.ts";
  * fail while small calls pass, and a backup needs all of its parts.
  */
 export const bucketAttempts = { small: 4, large: 10 } as const;
-/** R2 lists or deletes at most so many keys in one call. */
+/** The most keys that R2 lists or deletes in one call. */
 const maxCallKeys = 1000;
 /**
  * Matches the errors that are worth a retry, by their messages, because the binding's errors have no codes. The numbers
@@ -105,7 +105,10 @@ export async function listBucket(bucket: R2Bucket, options: R2ListOptions, limit
   }
 }
 
-/** The client gets no details of the platform, so the log has them. */
+/**
+ * Logs an error of R2, and throws `unavailable` in its place. The client is not shown the platform's own message, so
+ * only the log has it.
+ */
 export function bucketFailed(error: unknown): never {
   logAccess({ event: "bucket_failed", reason: String(error) });
   if (isLocked(error)) {

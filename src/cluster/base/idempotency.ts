@@ -25,8 +25,9 @@ export type LineMarks = Pick<Command, "isLine" | "laterKeys">;
 export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
 
 /**
- * The body of a probe: a transaction with two empty ones inside. The caller must be able to tell its result from a
- * remembered result, and any remembered result has a write or at most one operation.
+ * The body of a probe: a transaction that contains two empty transactions. The caller must be able to tell the probe's
+ * own result from a remembered result. This shape allows that, because a remembered result has a write or at most one
+ * operation.
  */
 const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
 
@@ -42,7 +43,7 @@ export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, li
  * Encodes a probe, which returns the remembered result of a request and never executes the request. If the probe is a
  * line, the store remembers it too, so that a late repetition can't execute the request either.
  *
- * @param request with points in time that count from 1970
+ * @param request the request to ask about. Any points in time in it must count from 1970
  */
 export async function encodeProbe(request: CommandBody, once: IdempotencyKey, line?: LineMarks): Promise<Uint8Array> {
   return encodeCommand({ body: probe, ...line, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
@@ -76,7 +77,7 @@ export async function keyOfRead(once: IdempotencyKey): Promise<IdempotencyKey> {
   return { key: `read ${await nameOfWrite(once)}`, session: once.session };
 }
 
-/** Undefined for a command that is not a valid line. */
+/** Turns an encoded line into an ordinary command. Returns undefined if the bytes are not a valid line. */
 export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
   const decoded = decodeCommand(bytes);
   if (decoded?.isLine !== true) return undefined;
@@ -85,12 +86,15 @@ export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
 }
 
 /**
- * The first line of a sequence also lists the idempotency keys of the later ones. It goes without them if they would
- * make it longer than this, which is too long for the log.
+ * The first line of a batch or a stream also lists the idempotency keys of the later lines. If that list would make the
+ * line longer than this, the list is left out, because the line would be too long for the log.
  */
 export const maxFirstLineBytes = 1_700_000;
 
-/** Returns the line at an index as the first one of its sequence, for when those before it are not proposed. */
+/**
+ * Returns the line at `at`, with the list of the later lines' keys that a first line carries. It is for a sequence
+ * whose earlier lines are not proposed.
+ */
 export function asFirstLine(lines: readonly Uint8Array[], at: number): Uint8Array {
   const [head = new Uint8Array(0), line = head] = [lines[0], lines[at]];
   const [command, laterKeys] = [decodeCommand(line), decodeCommand(head)?.laterKeys?.slice(at)];

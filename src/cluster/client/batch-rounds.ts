@@ -64,9 +64,10 @@ export async function sendInRounds(
 }
 
 /**
- * Replicates several commands in one call, and repeats those without a result.
+ * Replicates several commands in one call, and sends the commands without a result again.
  *
- * @param repetition each call is an attempt of the same request, even if it carries only some of the commands
+ * @param repetition the options that all rounds share. Each round counts as an attempt of the same request, even if it
+ * carries only some of the commands
  */
 export function sendBatch(
   nodes: NodeClient,

@@ -65,8 +65,8 @@ export type AdministrationPath = typeof internalPath.members | typeof internalPa
 const encoder = new TextEncoder();
 
 /**
- * How long a node takes commands, or sends changes, over the connection of a limited client. Then the client has to open another
- * one, and the Worker authorizes it again.
+ * How long the connection of a limited client may last, for commands and for a watch. The client must then open another
+ * connection, and the Worker authorizes it again.
  */
 const maxCommandsMs = 60_000;
 const maxWatchMs = 5 * 60_000;

@@ -13,7 +13,10 @@ import { openNodeSocket } from "../streams/node-stream.ts";
 import type { SubscribeRequest } from "../streams/subscription.ts";
 import { askLeader } from "./ask-leader.ts";
 
-/** Near nodes are tried first, and the node `avoid` last. Of equally near ones the leader is last, because it has the most work. */
+/**
+ * Opens the connection of a watch. Near nodes are tried first, and the node `avoid` last. Among equally near nodes the
+ * leader comes last, because it has the most work.
+ */
 export async function openAtNode<Stream>(
   nodes: NodeClient,
   target: Target,
@@ -24,7 +27,7 @@ export async function openAtNode<Stream>(
 ): Promise<Opened<Stream>> {
   const search = new LeaderSearch(new RetryLoop(nodes, target, readCall(internalPath.subscribe, request, bounds)));
   const needsLeader = consistency === "linearizable" || bounds.maxStalenessMs !== undefined;
-  // The discovery measures which nodes are near.
+  // A discovery calls all nodes of the group to find their leader. It also measures which nodes are near.
   const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
   if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
   const route = new NodeRounds<Opened<Stream>>(search, {

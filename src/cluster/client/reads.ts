@@ -1,4 +1,4 @@
-/** Reads at nodes that need not lead. */
+/** Sends reads that nodes other than the leader can serve. */
 
 import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
@@ -20,7 +20,7 @@ export interface NodeQuery {
   readonly members?: readonly MemberSpecification[];
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
-  /** Calls each node once, because the caller has another way if all fail. */
+  /** Calls each node only once, without retries. It is for a caller that has a fallback if all nodes fail. */
   readonly once?: boolean;
 }
 
@@ -39,7 +39,7 @@ export async function askMajorityOrLeader(
   return answer;
 }
 
-/** Returns the first result. */
+/** Sends the query to one node after another, and returns the first result. */
 export async function askInOrder(
   nodes: NodeClient,
   target: Target,
@@ -75,7 +75,7 @@ export async function askInOrder(
   return { body, position, ambiguous: false };
 }
 
-/** A stale read within bounds. */
+/** Makes a stale read at the nearest node whose state satisfies `bounds`, and falls back to the leader. */
 export async function askNearest(
   nodes: NodeClient,
   target: Target,

@@ -56,7 +56,10 @@ class Misses {
     return Date.now() - (this.timesMs.at(-frequent.misses) ?? -Infinity) < frequent.withinMs;
   }
 
-  /** The name of the read that is asking the majority. The platform may drop its request, so it counts for a limited time. */
+  /**
+   * The cache key of the quorum read that is in progress, if there is one. The platform may end that read's request
+   * without any cleanup, so the read counts as running only for a limited time.
+   */
   get running(): string | undefined {
     return this.slot !== undefined && Date.now() < this.slot.untilMs ? this.slot.name : undefined;
   }
@@ -99,9 +102,9 @@ export class RecentReads {
   }
 
   /**
-   * The key of a read in the cache. It includes the number of deletions that the isolate has seen, so the entries of a
-   * deleted group are no longer found. It also includes the caller's epoch, so a token for a new group of that name
-   * never gets them.
+   * The key of a read in the cache. It includes the number of times that the isolate has seen the group deleted, so the
+   * entries of a deleted group are no longer found. It also includes the first epoch that the caller may read
+   * (`Access.epochs`), so a token for a new group of that name never gets those entries.
    */
   private nameOf(target: Target, { query }: RecentQuery): string {
     const { group, access } = target;

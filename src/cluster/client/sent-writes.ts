@@ -34,7 +34,10 @@ const readingPaths: ReadonlySet<Path> = new Set([
  * did.
  */
 export class SentWrites {
-  /** For each group that has answered the request, its generation. Later writes must not reach a successor of that group. */
+  /**
+   * The generation of each group that has answered the request. That number rises when a group is recovered by force,
+   * or deleted and created again. Later writes of the request must not reach such a successor.
+   */
   readonly generations = new Map<string, number>();
   private underWay = 0;
   private hadEffect = false;
@@ -51,16 +54,16 @@ export class SentWrites {
   }
 
   /**
-   * Keeps a repeated write from reaching a group that was deleted and created again after the first attempt. The epoch
-   * of such a group is the second of its creation. So if no node has responded yet, the second in which the request
-   * began serves as its generation.
+   * Keeps a repeated write from reaching a group that was deleted and created again after the first attempt. The
+   * generation of such a group starts at its epoch, which is the time of its creation in seconds. So if no node has
+   * responded yet, the time at which the request began is recorded as the generation.
    */
   tie(group: string, elapsedMs: number): void {
     if (this.generations.has(group)) return;
     this.generations.set(group, Math.max(0, Math.floor((Date.now() - elapsedMs) / 1000)));
   }
 
-  /** Records a call to a node that has just left. */
+  /** Records a call that has just been sent to a node, and returns its result. */
   async track(path: Path, call: Promise<CallResult>): Promise<CallResult> {
     if (readingPaths.has(path)) return await call;
     this.underWay += 1;

@@ -32,13 +32,16 @@ export interface Write {
    */
   readonly travel: "alone" | "batch" | "lines" | "messages";
   readonly repeatable: boolean;
-  /** The `nameOfWrite` of its idempotency key. */
+  /** A digest of the write's idempotency key (`nameOfWrite`), which all requests with that key share. */
   readonly name?: string | undefined;
 }
 
 type Answers = Promise<readonly CommandAnswer[]>;
 
-/** For a caller with limited rights. The commands name it, and its quota counts towards the isolate's memory meanwhile. */
+/**
+ * Like `sendWrite`, for a caller with limited rights. Each command gets the caller's origin. The copies of the quota in
+ * those origins count against the isolate's memory budget until the write ends.
+ */
 export async function sendWriteAs(nodes: NodeClient, target: Target, write: Write, origin: Origin): Answers {
   const { commands } = write;
   if (commands.length === 0) return [];

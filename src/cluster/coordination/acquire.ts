@@ -1,6 +1,5 @@
 /**
- * Adds to a `Place` what `/locks`, `/elections` and etcd need: their keys, a lease of the request's own, and a new
- * value.
+ * Acquires a lock or a leadership for `/locks`, `/elections` and etcd's API.
  *
  * A lock or an election is a queue of keys, the waiters, and the oldest one holds the lock or leads. `Place` enters
  * such a queue and waits. `acquire` chooses the waiter's key, and either attaches it to the client's lease, or creates
@@ -52,7 +51,8 @@ const foreignKeyPauseMs = 1000;
  */
 export function acquire(queue: WaitQueue, request: AcquireRequest): Promise<Acquired> {
   const acquiring = tryOrWait(queue, request);
-  // The platform ends the work of a client that has disconnected, even before it could remove the waiter.
+  // If the client disconnects, the platform would end this work before it has removed the waiter. So the work is
+  // registered to continue in the background.
   request.background(acquiring.catch(() => undefined));
   return acquiring;
 }

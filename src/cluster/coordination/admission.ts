@@ -63,7 +63,7 @@ export async function untilFirst(
   }
 }
 
-/** The same for a queue whose oldest `slots` waiters are admitted. */
+/** Like `untilFirst`, for a queue whose oldest `slots` waiters are admitted. */
 export async function untilAdmitted(
   queue: WaitQueue,
   waiter: Waiter,
@@ -84,12 +84,15 @@ export async function untilAdmitted(
   }
 }
 
-/** After a forced recovery, the token may belong to another key. */
+/**
+ * Whether the rank is that of this waiter. A rank is looked up by the waiter's fencing token, and after a forced
+ * recovery that token may belong to another key.
+ */
 export function isRankOf(rank: Rank, { key }: Waiter): boolean {
   return rank.waiter !== undefined && equalBytes(rank.waiter.key, key);
 }
 
-/** Watches at any node until a deletion is enough. False if the watch ends first. */
+/** Watches at any node until `isEnough` accepts a deletion. Returns false if the watch ends first. */
 async function awaitDeletions(
   { store }: WaitQueue,
   watched: KeySpan & { readonly withPrevious?: boolean },

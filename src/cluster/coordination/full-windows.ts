@@ -19,7 +19,9 @@ export interface SeenWindow {
 }
 
 interface FullWindow extends SeenWindow {
-  /** The store has measured the uses at some moment between these two. */
+  /**
+   * When the request was sent, and when its response arrived. The store has measured the uses between these two times.
+   */
   readonly sentMs: number;
   readonly receivedMs: number;
   isRenewing: boolean;
@@ -32,7 +34,7 @@ interface FullWindow extends SeenWindow {
 const trustedMs = 2000;
 /** From this age on, one call reads the window again. The others are still refused from memory while it does. */
 const renewedAfterMs = 1500;
-/** With a use in each slice, a window takes a few kB. */
+/** The most windows that are remembered. A window with many uses takes a few kB. */
 const maxWindows = 512;
 
 export class FullWindows {
@@ -40,7 +42,10 @@ export class FullWindows {
   /** By name, the time of this isolate's last reset or refund. It also outdates refusals that were still in flight. */
   private readonly freedMs = new BoundedMap<string, number>(maxWindows);
 
-  /** The window as it is now, if it refuses the call. `stale` if it probably does, so that a read should decide. */
+  /**
+   * Returns the remembered window, aged to the present, if it refuses the call. Returns `"stale"` if the window would
+   * refuse the call but is due to be read again, and undefined if no remembered window refuses it.
+   */
   find(group: string, command: LimitCommand): SeenWindow | "stale" | undefined {
     const [known, nowMs] = [this.windows.get(idOf(group, command)), Date.now()];
     if (known === undefined || known.sentMs <= (this.freedMs.get(nameOf(group, command.name)) ?? 0)) return undefined;
@@ -48,13 +53,15 @@ export class FullWindows {
     const live = known.uses.filter(({ leftMs }) => leftMs > ageMs);
     if (costOf(live) + command.cost <= command.max) return undefined;
     if (!this.trusts(known, ageMs)) return "stale";
-    // The waits count from the later moment, so that a caller which waits for as long is not refused again.
+    // The remaining times count from `receivedMs`, the latest time at which the store can have measured them. So a
+    // caller that waits as long as it is told is not refused again.
     const uses = live.map(({ cost, leftMs }) => ({ cost, leftMs: leftMs - (nowMs - known.receivedMs) }));
     return { uses, position: known.position };
   }
 
   refused(group: string, window: LimitWindow, seen: SeenWindow, sentMs: number): void {
-    // Stored uses have views of a whole response.
+    // The uses are copied, because those from the store refer to the buffer of a whole response, and would keep it in
+    // memory.
     const uses = seen.uses.map(({ cost, leftMs }) => ({ cost, leftMs }));
     this.windows.set(idOf(group, window), {
       uses,

@@ -20,7 +20,7 @@ import { waiterOf, type QueueMoment, type Waiter } from "./waiter.ts";
 export interface Observed extends QueueMoment {
   /** Undefined if the queue is empty. */
   readonly first: Waiter | undefined;
-  /** Its whole key, if an event has brought that. */
+  /** The first waiter's complete item. Present if this report comes from an event of the watch. */
   readonly item?: Item;
 }
 
@@ -38,8 +38,9 @@ const freeBytes = 1024;
 const freeMessageBytes = 32 * 1024;
 
 /**
- * Yields the current first waiter, and then every value that it proclaims. First waiters that are replaced at once may be
- * skipped. Ends with the signal. Throws `overloaded` if the isolate has no memory for a value, which stays until the next one.
+ * Yields the current first waiter, and then every value that it proclaims. A first waiter that is replaced at once may
+ * be skipped. Ends when the signal aborts. Each value counts against the isolate's memory budget until the next value
+ * replaces it, and `overloaded` is thrown if it does not fit.
  */
 export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
   const slot = enterWatch(queue.store.target, queue.span);
@@ -96,7 +97,10 @@ class Changes {
     return this.signal.aborted;
   }
 
-  /** The memory of the events that wait for the reader. Any of them keeps its whole message. */
+  /**
+   * The memory of the events that have not been reported yet. Even one such event keeps the whole message of the watch
+   * in memory.
+   */
   get pendingBytes(): number {
     return this.events.length > 0 && this.messageBytes > freeMessageBytes ? this.messageBytes : 0;
   }
@@ -122,7 +126,7 @@ class Changes {
     return { first: waiterOf(item), item, revision: item.modRevision, position: readAt.position };
   }
 
-  /** A further step begins with the present state. */
+  /** Closes the watch. The next `step` then reads the queue again. */
   async close(): Promise<void> {
     const { watch } = this;
     [this.watch, this.readAt, this.events] = [undefined, undefined, []];

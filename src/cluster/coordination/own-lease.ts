@@ -21,9 +21,9 @@ import type { Waiter } from "./waiter.ts";
 const renewals = 3;
 const renewalBytes = 6 * 1024;
 /**
- * While a group hangs, the renewals of a waiter pile up. It starts a second or a further one only while the isolate's
- * memory for renewals is used less than this. That leaves room for the waiters of other groups, and for the streams of
- * etcd's API.
+ * While a group hangs, the unanswered renewals of a waiter pile up. A waiter starts a second concurrent renewal, or a
+ * further one, only while less than this fraction of the isolate's memory for renewals is in use. That leaves memory
+ * for the waiters of other groups, and for the streams of etcd's API.
  */
 const maxLoads = { second: 0.75, further: 0.25 } as const;
 
@@ -79,7 +79,10 @@ export class OwnLease {
     clearInterval(this.timer);
   }
 
-  /** Call it after `stop`, so that a holder that fails keeps the lock no longer than its TTL. */
+  /**
+   * Removes the margin from the lease, so that a holder that crashes keeps the lock no longer than its TTL. Call it
+   * after `stop`.
+   */
   async dropMargin(): Promise<void> {
     if (this.adding === undefined) return;
     await this.adding;
@@ -91,9 +94,9 @@ export class OwnLease {
   }
 
   /**
-   * Starts a renewal even if an earlier one is still open, because that one may be lost. But the memory of a waiter
-   * includes only one renewal, and in an outage all stay open until their timeout. So each further one needs a share,
-   * and is skipped if there is none.
+   * Starts a renewal even if an earlier renewal is still unanswered, because that one may be lost. But the memory that
+   * is reserved for a waiter covers only one renewal, and in an outage each renewal stays open until its timeout. So
+   * each further renewal needs its own share of the isolate's memory budget, and is skipped if it gets none.
    */
   private async ifMemoryAllows(renew: () => Promise<void>): Promise<void> {
     const [budget, { access, timeoutMs }] = [isolate.memory(), this.queue.store.target];

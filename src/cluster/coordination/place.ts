@@ -76,7 +76,10 @@ export interface Entered extends QueueMoment {
   readonly isForeign: boolean;
   /** Whether this may be the remembered result of an attempt before a forced recovery, which gave the waiter another token. */
   readonly mayBeOutdated: boolean;
-  /** Whether the store still has an earlier value than `waiter`. */
+  /**
+   * Whether the store still has an earlier value for this waiter. `waiter` has the value of this request, which is then
+   * not stored yet.
+   */
   readonly hasOtherValue: boolean;
 }
 
@@ -114,7 +117,8 @@ export class Place {
     if (queuePosition === undefined) return await this.take(value);
     if (waiter === undefined) return queuePosition;
     if (queuePosition.ahead >= slots && !stays) queuePosition = await queue.giveUp(waiter, slots);
-    // A request that finds the key may be a delayed attempt, whose client already works.
+    // If the key already existed, this request may be a delayed attempt, and its client may already be working under
+    // this place. So the cleanup in `finish` runs only for a new waiter.
     if (entered.isNew) await this.finish(waiter, queuePosition);
     return queuePosition;
   }

@@ -77,7 +77,10 @@ export class LimitCall {
     return freeing(store, command.name, command.cost === 0 ? readWindow(store, command) : this.count(false));
   }
 
-  /** A refusal from memory makes no call of the cluster, which would check the caller's rights. */
+  /**
+   * Checks the caller's rights. A call to the cluster would check them, but a refusal from the isolate's memory makes
+   * no such call.
+   */
   private permit(): Promise<void> {
     return authorized(this.store.target, async (access) => access && permitLimit(access, this.command));
   }

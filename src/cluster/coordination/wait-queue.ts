@@ -101,7 +101,7 @@ export class WaitQueue {
     const bounds = "token" in by ? { minCreateRevision: by.token, maxCreateRevision: by.token } : {};
     const { waiters } = await this.read(rangeOperation({ ...this.span, ...oldestFirst, ...bounds, keysOnly: true }));
     const found = waiters.find(({ lease }) => "token" in by || lease === by.lease);
-    // Its key is a view of the whole queue.
+    // The key is copied, because it refers to the buffer of the whole response, and would keep that in memory.
     return found && { ...found, key: found.key.slice(), value: nothing };
   }
 

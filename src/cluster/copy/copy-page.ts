@@ -40,7 +40,10 @@ const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
  */
 const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key", "store_full"] as const;
 
-/** The Worker reads the keys and proposes ordinary puts and deletes, so rights, quotas and watches apply as to those. */
+/**
+ * Copies or moves the next page. It consists of ordinary puts and deletes, so rights, quotas and watches apply as they
+ * do to any write.
+ */
 export async function copyPage(
   store: StoreClient,
   copy: Copy,
@@ -106,7 +109,8 @@ async function applyRenewals(store: StoreClient, plan: Plan, revision: number): 
   const steps = plan.steps.flatMap((step) => (step.kind === "put" && step.expiresAtMs !== undefined ? [step] : []));
   if (steps.length === 0) return;
   const sources = steps.map(({ source }) => source);
-  // A full store gives up its history at once. The move has taken effect all the same.
+  // A full store compacts its history at once, so this read can fail. The move has still taken effect, so that error is
+  // ignored.
   const leases = await readLeases(store.ask, sources, plan.revision).catch(ignoring("compacted"));
   const renewed = steps.flatMap(({ put, expiresAtMs = 0 }, at) => {
     const terms = leases?.[at] ?? null;

@@ -16,7 +16,7 @@ import { StoreClient, type StoreOutcome } from "../store/store.ts";
 import { copyPage, type Tally, tallyOf } from "./copy-page.ts";
 import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
 
-/** The counts leave out companions. */
+/** The outcome of one page. Its counts do not include companions. */
 type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: string };
 
 /**
@@ -51,7 +51,8 @@ export async function nextPage(store: StoreClient, copy: Copy, once: Idempotency
   const page = { ...tallyOf(txn), revision, position };
   if (companions[0] === undefined || page.next !== null) return page;
   const carried = await carry(store.withTimeout(deadline.timeoutMs), companions, null).catch(returning());
-  // This page has taken effect, so the next request tries again.
+  // The page of keys has taken effect, so an error with the companions is not thrown. The cursor then points at the
+  // companions, and the next request tries them again.
   return { ...page, ...(carried instanceof ApiError ? { next: companions[0].from } : carried) };
 }
 
@@ -76,7 +77,8 @@ async function carry(
 ): Promise<Partial<Page>> {
   if (companions === undefined) return {};
   const { from: prefix, revision } = companions;
-  // A caller that may not copy them gets a warning only if there are any.
+  // A caller that may not copy the companions should get a warning only if some exist. So they are first looked up with
+  // all rights.
   const outcome = await new StoreClient(store.cluster, { ...store.target, access: undefined })
     .query("list", listQuery({ prefix, after, revision, limit: 1, keysOnly: true }))
     .then(({ items }) => (items.length === 0 ? null : copyPage(store, { ...companions, after }, null)))

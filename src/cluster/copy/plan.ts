@@ -57,7 +57,10 @@ export type TimedStore = () => StoreClient;
 /** `expiresAtMs` is the end of the source's own lease, from which `ttlMs` follows. */
 type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly expiresAtMs?: number };
 
-/** The most keys of one page. With the deletions of a move, that is as many rows as one timer command writes. */
+/**
+ * The most keys of one page. A move writes two rows for each key, a put and a deletion. That makes as many rows as the
+ * store writes in one command of its timer.
+ */
 export const maxCopiedKeys = 250;
 /**
  * The most bytes of one page. With its operations and the remembered result, such a page still fits into an entry of
@@ -117,7 +120,7 @@ async function readSources(
   return { items, revision: revision || page.revision, more: page.next !== null || items.length < page.items.length };
 }
 
-/** What a key takes in the transaction that gives it the prefix `to`. */
+/** Estimates the bytes that a key takes in the transaction that copies it to the prefix `to`. */
 export function pageBytesOf({ key, valueBytes, contentType, metadata }: Item, to: Uint8Array): number {
   return namesPerKey * (2 * key.length + to.length) + valueBytes + contentType.length + metadata.length;
 }

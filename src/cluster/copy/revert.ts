@@ -29,8 +29,8 @@ import {
 } from "../store/store.ts";
 
 /**
- * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `conditions` hold. The
- * value of a revision never changes, so nothing can come between.
+ * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `conditions`
+ * hold. The value at a revision never changes, so the read and the write need not be atomic.
  */
 export async function revertKeyTo(
   store: StoreClient,
@@ -51,7 +51,7 @@ export async function revertKeyTo(
   if (found instanceof ApiError) {
     const remembered = idempotencyKey === null ? undefined : await readOnce(timed(), read, idempotencyKey);
     if (remembered === undefined) throw found;
-    // The earlier request has come as far as its write.
+    // An earlier request with this idempotency key has made its read, so its write may have taken effect too.
     if (remembered === "forgotten") throw inDoubt(found);
     return await recall(remembered, found);
   }
@@ -67,7 +67,8 @@ export async function revertKeyTo(
   const refusal = await refuseFillingWrite(timed(), 1, bytes).catch(returning("store_full"));
   if (refusal instanceof ApiError) return await recall(item, refusal);
   if (idempotencyKey !== null) await readOnce(timed(), read, idempotencyKey);
-  // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
+  // The fingerprint, by which the store recognizes a repeated request, is computed from `build(0)`. That command leaves
+  // out the lifetime, which may differ between attempts.
   const build = (nowMs: number): TxnOperation =>
     conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
   return reverted(await timed().command("txn", build, conditions), conditions);
@@ -75,7 +76,11 @@ export async function revertKeyTo(
 
 type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly hasLeftLease?: boolean };
 
-/** The lease that the item shared if it still exists, or else what was left of its lifetime. Null if that is unknown. */
+/**
+ * Returns the lifetime for the reverted key. If the item had a lease that it could share with other keys, and the key
+ * may still join that lease, this is the lease. Otherwise it is the TTL that the item had left at `revision`. Returns
+ * null if that is unknown.
+ */
 async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
   if (item.lease === noLease) return {};
   const [terms = null] = await readLeases(store.ask, [item], revision);
@@ -85,9 +90,10 @@ async function lifetimeAt(store: StoreClient, item: Item, revision: number): Pro
 }
 
 /**
- * Reads the past item through the log, so that the store remembers it under a key derived from `once`. The fingerprint
- * of the revert covers the value. So a repeated request needs the item to find its earlier result, even after a
- * compaction. Returns undefined if the store neither has nor remembers the item.
+ * Reads the past item with a command in the log, so that the store remembers the result under an idempotency key
+ * derived from `once`. The store recognizes a repeated revert by a fingerprint that includes the value. So a repeated
+ * request needs the item to find its earlier result, even after a compaction. Returns undefined if the store neither
+ * has nor remembers the item.
  */
 async function readOnce(
   { cluster, target }: StoreClient,

@@ -35,7 +35,10 @@ const rowBytes = 200;
  */
 const storedCopies = 2.25;
 
-/** A smaller write needs no check, because it can't take even the smallest store from `shortAt` to `fullAt`. */
+/**
+ * A smaller write needs no check. It can't take even the smallest store from `shortAt`, where the store is short of
+ * space and compacts its history, to `fullAt`, where it refuses writes.
+ */
 const minFillingBytes = ((fullAt - shortAt) * minStoreBytes) / storedCopies;
 
 /**
@@ -57,7 +60,10 @@ export async function refuseFillingWrite({ cluster, target }: StoreClient, keys:
   );
 }
 
-/** Called before the first of several pages. The history may have the only copy of these keys. */
+/**
+ * Throws if the writes of a copy could make the store compact the revision that the copy reads. It is called before the
+ * first of several pages, because the history may have the only copy of those keys.
+ */
 export async function refuseLossOfSource(store: TimedStore, copy: Copy): Promise<void> {
   const { cluster, target } = store();
   const [{ statuses, newest }, { keys, bytes, revision }] = await Promise.all([
@@ -69,7 +75,8 @@ export async function refuseLossOfSource(store: TimedStore, copy: Copy): Promise
     throw refusal(copy, `fill the store beyond ${100 * shortAt}%`, "max_bytes");
   }
   const retention = retentionOf(newest?.status.settings ?? {}) ?? readHistoryLimit(target.env);
-  // Any two pages in a row that end by their size have more bytes than one may have.
+  // An upper bound for the number of pages. A page that ends because of its size has, together with the next page, more
+  // than `maxPageBytes`.
   const pages = Math.ceil(keys / maxCopiedKeys + (2 * bytes) / maxPageBytes);
   if (retention.kind === "revisions" && (await exceeds(store, [copy.revision, revision], pages, retention.revisions))) {
     throw refusal(copy, `exceed the history of ${retention.revisions} revisions`, "keep_revisions");
@@ -99,7 +106,7 @@ async function exceeds(
   return count > kept;
 }
 
-/** `revision` is the present one. */
+/** Counts the keys of a copy, and estimates their bytes. The returned `revision` is the store's present one. */
 async function measure(store: TimedStore, copy: Copy): Promise<{ keys: number; bytes: number; revision: number }> {
   const { from: prefix, revision } = copy;
   const counted = await store().range(rangeOperation({ ...keysWithPrefix(prefix), countOnly: true, revision }));

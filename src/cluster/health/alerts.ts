@@ -55,7 +55,11 @@ export async function announceHealth(env: Env): Promise<void> {
   await alertRegistry(env)?.putAnnounced(notes[0]?.announced ?? "");
 }
 
-/** A Worker without a store has no monitor, and only findings about the deployment itself. */
+/**
+ * A Worker that has only replicated classes and no store has no monitor, and its findings are only about the deployment
+ * itself. It keeps the last posted findings in the `Registry` of its first class, in the bucket of the backups. Returns
+ * undefined for a Worker with a store.
+ */
 function alertRegistry(env: Env): Registry | undefined {
   return hasStore(env) ? undefined : boundClasses(env)[0]?.registry;
 }
@@ -93,7 +97,10 @@ function keyOf(findings: readonly Finding[]): string {
     .join();
 }
 
-/** Without the monitor, each finding counts as new. */
+/**
+ * Returns the groups whose findings differ from those that were last posted. If the monitor could not say which those
+ * were, each finding counts as new.
+ */
 function changesIn({ groups, findings, announced }: Survey): readonly Change[] {
   const all = groups.map(({ group, health }) => ({ group, findings: health.findings }));
   return [{ group: "", findings }, ...all]

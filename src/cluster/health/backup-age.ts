@@ -37,11 +37,18 @@ export interface BackupState {
   readonly age_ms: number | null;
 }
 
-/** Distinguishes a group from a deleted one of its name, and a new group from one that is overdue. */
+/**
+ * The facts about a group that are needed to assess its backups. `epoch` distinguishes it from a deleted group of the
+ * same name. `firstMs`, the earliest time at which its nodes have counted usage, distinguishes a new group from one
+ * whose backup is overdue.
+ */
 export interface GroupIdentity {
   readonly epoch: number;
   readonly firstMs: number | null;
-  /** The times of the states that unfinished restores have begun to write. Missing if there are none. */
+  /**
+   * For each restore into the group that has not finished, the time of the state that it restores. Missing if there is
+   * no such restore.
+   */
   readonly unfinishedMs?: readonly number[];
 }
 
@@ -59,7 +66,10 @@ export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Pr
   if (notes.length > 0) await askMonitor(env, { kind: "write", notes });
 }
 
-/** Groups without a known backup come first, in the given order. */
+/**
+ * Sorts groups by their last backups, the oldest first. Groups without a known backup come before all others, in the
+ * given order.
+ */
 export async function byBackupAge(
   env: Env,
   groups: readonly string[],

@@ -14,7 +14,10 @@ import { type Finding, finding } from "./findings.ts";
 
 const maxCounted = 100;
 
-/** Returns what the Worker's configuration is missing before objects register, or null. */
+/**
+ * Returns what the Worker's configuration needs before replicated objects can register for backups, or null if nothing
+ * is missing.
+ */
 export function missingForObjects(env: Env): string | null {
   if (env.RAFT_BACKUPS === undefined) return "an R2 bucket with the binding RAFT_BACKUPS";
   return mayWrite(env, "0.5") ? null : 'RAFT_FORMAT = "0.5"';
@@ -25,7 +28,8 @@ export async function classFindings(env: Env): Promise<readonly Finding[]> {
     finding("misconfigured", [], text, "Correct the Worker's configuration, and deploy."),
   ];
   const isMisconfigured = isPlanned(env, "");
-  // Each group reports an invalid plan.
+  // If `RAFT_BACKUP_PLAN` is invalid, the health of each group of the store reports that. So it is reported here only
+  // in a Worker without a store.
   if (isMisconfigured instanceof ApiError) {
     return hasStore(env) ? [] : misconfigured(`No backups are made: ${isMisconfigured.message}.`);
   }
@@ -85,7 +89,8 @@ async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
     found.push(finding("backup_failed", [], `The last backup failed for ${count} of ${name}.`, advice));
   }
   const ageMs = Date.now() - (oldest?.timeMs ?? Infinity);
-  // A lock also keeps the notices of backups that were made.
+  // An object that needs a backup leaves a notice in the bucket. A bucket lock keeps that notice from being deleted
+  // after the backup, so under a lock its age proves nothing.
   if (ageMs > maxBackupAgeMs && !hasLock) {
     const text = `An object of ${name} has waited ${formatDuration(ageMs)} for its backup.`;
     const advice = "Check that the Worker exports `scheduled`, and that its cron trigger fires often enough.";

@@ -29,7 +29,10 @@ export interface Cost {
 }
 
 const monthMs = 30 * 24 * 3_600_000;
-/** A shorter time says little about a month. */
+/**
+ * The counts are extrapolated to a month as if they covered at least this time, because a shorter sample says too
+ * little.
+ */
 const minCountedMs = 60_000;
 
 export function usageOf(statuses: readonly NodeStatus[]): GroupUsage {

@@ -102,9 +102,11 @@ export function worstLevel(all: readonly { readonly level: HealthLevel }[]): Hea
 }
 
 /**
+ * Derives the health of a group from the state of its nodes.
+ *
  * @param more findings that do not come from the nodes
  * @param plan the members with which the deployment begins a group
- * @param unheard from `findUnheardPeers`
+ * @param unheard the peers from which the leader does not hear (`findUnheardPeers`)
  */
 export function healthOf(
   state: GroupState,

@@ -22,10 +22,10 @@ interface Unnamed {
 }
 
 export interface Forms {
-  /** In today's form. */
+  /** The commands in the form of the current release. */
   readonly commands: readonly Uint8Array[];
   readonly areLines: boolean;
-  /** Missing if they have no origin. */
+  /** The same commands without their origin. Missing if the commands have no origin. */
   readonly unnamed?: Unnamed;
 }
 
@@ -68,8 +68,8 @@ function sendNamed(
 }
 
 /**
- * Whether the command itself is newer than origins, so that its refusal need not be due to the origin. Its sender then
- * falls back to earlier commands.
+ * Whether this kind of command was introduced later than origins. The nodes may then have refused the command itself,
+ * and not its origin. The code that sent it falls back to older kinds of commands.
  */
 function hasOtherWay(command: Uint8Array): boolean {
   const body = decodeCommand(command)?.body;

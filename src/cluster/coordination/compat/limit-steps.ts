@@ -88,7 +88,10 @@ export function needsSteps(result: CommandResult | undefined): boolean {
   return isUnsupported(result) || result?.status === "txn" || hasMetBound(result);
 }
 
-/** Attempts can have different bodies, so the fingerprint is that of the request, in the form that 0.4.0 gives it. */
+/**
+ * Returns the fingerprint by which the store recognizes a repeated call with the same idempotency key. The attempts of
+ * one call can propose different commands. So this is computed from the request itself, in the same way as in 0.4.0.
+ */
 export function fingerprintOfLimit(command: LimitCommand): ReturnType<typeof fingerprintOf> {
   const by = command.action === "take" ? command.cost : -command.cost;
   return fingerprintOf(single(increment(windowKey(command, `/${command.sliding}`), by, 0, command.max)));
@@ -102,7 +105,10 @@ function hasMetBound(result: CommandResult | undefined): boolean {
   return isRefusal(result, "number_above_max") || isRefusal(result, "number_below_min");
 }
 
-/** The transaction that stands for a command. It writes nothing if other calls have outdated the read. */
+/**
+ * Returns the transaction that replaces a `limit` command. It writes nothing if other calls have made `stored` out of
+ * date.
+ */
 function stepOf(command: LimitCommand, stored: StoredWindow): TxnOperation {
   if (command.action === "refund") return refund(command, stored);
   return command.sliding ? slidingAdmission(command, stored) : fixedAdmission(command, stored);
