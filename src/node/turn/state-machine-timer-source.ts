@@ -19,7 +19,10 @@ import { proposeEntries } from "./proposals.ts";
  * for a moment, which it was if this pause ended on time.
  */
 const pauseMs = 10;
-/** A pause that ends later than this was too short, and is repeated for up to a heartbeat. */
+/**
+ * If a pause ends more than this after its planned end, the process was still busy. The pause is then repeated, for up
+ * to one heartbeat interval in total.
+ */
 const lateMs = 5;
 
 /** The store's `timerCommand` has a parameter that `StateMachine` does not declare. */
@@ -31,13 +34,16 @@ export class StateMachineTimerSource {
   private readonly raft: Raft;
   private isTold = false;
   private nowMs = 0;
-  /** The term of the pauses. Another leader's cluster time may be earlier. */
+  /**
+   * The term in which `pauseEndsMs` and `lastPauseMs` were set. They are reset in another term, because another
+   * leader's cluster time may be earlier.
+   */
   private pauseTerm = 0;
   /** The last timer command that this node has proposed. Null when it is applied. */
   private proposed: { readonly index: number; readonly term: number } | null = null;
-  /** In cluster time. The next command is not proposed earlier. */
+  /** The cluster time before which the next timer command is not proposed. */
   private pauseEndsMs = Number.NEGATIVE_INFINITY;
-  /** In cluster time. No pause begins later. */
+  /** The cluster time from which a pause that has ended late is no longer repeated. */
   private lastPauseMs = Number.NEGATIVE_INFINITY;
 
   constructor(raft: Raft) {

@@ -36,7 +36,7 @@ export interface Connection {
   onMessage?(receive: (message: string | ArrayBuffer) => Promise<void>): void;
   /** See `Sink.adoptSocket`. */
   adoptSocket?(): (code: number, reason: string) => void;
-  /** Runs the work for all subscribers of the node. Missing: it runs at once. */
+  /** Schedules the work of sending to the node's subscribers. Without a pacer, that work runs at once. */
   readonly pacer?: Pick<Pacer, "add">;
 }
 
@@ -55,8 +55,9 @@ const tickMs = 1000;
 export const maxOutOfTouchMs = 10_000;
 
 /**
- * In an idle (quiescent) group no leader contacts the node. While it serves streamed responses, it proves at this
- * interval that it is up to date. They keep its object in memory anyway.
+ * In an idle (quiescent) group no leader contacts the node, so silence does not show that the node is cut off. While it
+ * serves streamed responses, it therefore checks at this interval that it is up to date. The streams keep its object in
+ * memory anyway.
  */
 const checkForStreamsMs = 5_000;
 

@@ -106,8 +106,8 @@ export class Waiters {
   }
 
   /**
-   * Ends the calls whose deadline is over, and returns the numbers of their reads. Their proposals stay in the log, so
-   * the outcome of these is unknown.
+   * Ends the calls whose deadline has passed, and returns the numbers of the expired reads. An expired proposal stays
+   * in the log, so its outcome is unknown.
    */
   expire(nowMs: number): readonly number[] {
     if (nowMs < this.earliestMs) return [];

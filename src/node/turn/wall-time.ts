@@ -13,12 +13,13 @@ import type { ConfigurationChange } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { repairChange, type RepairState, repairStateOf } from "../storage/repair-state.ts";
 
-/** From this cluster time on, the wall clock was ahead by so much. */
+/** From the cluster time `fromMs` on, the wall clock was ahead of the cluster time by `lagMs`. */
 export type Lag = readonly [fromMs: number, lagMs: number];
 
 /**
- * The lags are stored inside the state of the repair, although they are unrelated to it. That is the one part of a
- * configuration which 0.3.0 keeps through all changes, and shows nowhere.
+ * The lags are stored inside `RepairState`, the record about the replacement of missing nodes, although they are
+ * unrelated to it. It is the one part of a configuration that release 0.3.0 keeps through all changes and does not
+ * display.
  */
 type StoredLags = RepairState & { readonly lags?: readonly Lag[] };
 
@@ -40,7 +41,7 @@ export function wallTimeMs(configuration: Configuration, timeMs: number): number
   return timeMs + (lagsOf(configuration).findLast(([fromMs]) => fromMs <= timeMs)?.[1] ?? 0);
 }
 
-/** Beyond the limit, drops the earlier lag that differs least from the one before it. */
+/** Appends a lag. If the list has reached `maxLags`, drops the earlier lag that differs least from its predecessor. */
 export function withLag(lags: readonly Lag[], lag: Lag): readonly Lag[] {
   const earlier = lags.filter(([fromMs]) => fromMs < lag[0]);
   if (earlier.length >= maxLags) {
