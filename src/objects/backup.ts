@@ -34,8 +34,8 @@ export interface BackupJob {
   /** The object's notices and failures that were in the bucket before the job began. */
   readonly notices: readonly Notice[];
   /**
-   * Whether the bucket already has a failure that names a lock. Notices can then remain although their backups were
-   * made, because the lock keeps them from being deleted.
+   * Whether the bucket already has a failure that was caused by a bucket lock. Notices can then remain although their
+   * backups were made, because the lock keeps them from being deleted.
    */
   readonly meetsLock?: boolean;
   /** Runs the export of an object of this size when there is memory for it. */

@@ -26,7 +26,7 @@ import { readBackupStatus } from "../replicated/transfer/registration.ts";
 export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
 
 export interface FoundObject extends ListedObject {
-  /** Of all deployments, the newest first. */
+  /** The object's backups from all deployments, the newest first. */
   readonly backups: readonly ObjectBackup[];
   /** The ids of the registries of earlier deployments. */
   readonly predecessors: readonly string[];
@@ -82,8 +82,9 @@ export async function listObjects(
 }
 
 /**
- * Whether a list shows this entry. An ordinary object that is first called by its id moves in under that id, and moves
- * again once a caller brings its name. That leaves an entry without data under the id, which is hidden.
+ * Whether a list shows this entry. If an ordinary Durable Object is first called by its id, its data moves into a
+ * replicated object that is named after that id. The data moves again once a caller uses the object's name. That leaves
+ * an entry without data under the id, which is hidden.
  */
 function isListed({ group, name, state, lastBackup }: ListedObject): boolean {
   const isVacatedId = state === "moved" && /^[\da-f]{64}$/.test(name ?? group);

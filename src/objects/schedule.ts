@@ -42,8 +42,9 @@ const largeBytes = 2_000_000;
 const [pageEntries, maxIntact] = [1000, 100];
 
 /**
- * What a trigger leaves undone stays in the bucket, and the next one begins with it. Throws an `Error` if a backup has failed, so that
- * the platform shows the trigger as failed. It also runs during maintenance, because each deployment writes to a folder of its own.
+ * Runs the backups of one trigger. Notices that it does not get to stay in the bucket, and the next trigger begins with
+ * them. Throws an `Error` if a backup has failed, so that the platform shows the trigger as failed. It also runs during
+ * maintenance, because each deployment writes to a folder of its own.
  *
  * @param firedMs when the trigger began
  */
@@ -97,7 +98,7 @@ class ClassRun {
   /** The notices of changed objects, and the failures of earlier backups. Both are by group, the oldest first. */
   private changed = new Map<string, Notice[]>();
   private retries = new Map<string, Notice[]>();
-  /** The last notice of a full page. */
+  /** Notices are listed in pages. After a full page, this is its last notice, behind which the next page begins. */
   private cursor: Notice | undefined;
   private loading: Promise<void> | undefined;
   private checkedTo: string | undefined;
