@@ -28,7 +28,10 @@ export interface BundledCall {
   readonly rate: string;
 }
 
-/** The answer to the call at this index in its bundle, with the position of the node at that time. */
+/**
+ * The answer to the call at `callIndex` in its bundle, with the node's term, log index, generation and leader at that
+ * time.
+ */
 export interface BundledAnswer {
   readonly callIndex: number;
   readonly term: number;

@@ -64,7 +64,10 @@ export const internalPath = {
   status: "/status",
   /** Returns the metrics of this node as Prometheus text. */
   metrics: "/metrics",
-  /** Asks a node that is quiescent at the last index in the body to notify the monitor when it wakes. Returns whether it will. */
+  /**
+   * Asks a quiescent node to notify the deployment's health monitor when it wakes. The body is the index at which the
+   * node's log must end. Returns whether the node has promised that.
+   */
   promiseNotice: "/promise-notice",
   /** Changes the members or the settings: `ChangeRequest`. Returns the node's status when the change is in force. Leader only. */
   members: "/change-members",
@@ -72,9 +75,15 @@ export const internalPath = {
   transfer: "/transfer-leadership",
   /** Measures or restarts this node: `DiagnosisRequest`, `DiagnosisAnswer`. */
   diagnose: "/diagnose-node",
-  /** Makes a follower find out whether only its leader is sick. The response is empty and comes at once. Called by a leader. */
+  /**
+   * A leader asks a follower to probe the nodes, to find out whether only the leader is slow or unreachable. The
+   * response is empty and comes at once.
+   */
   survey: "/survey-leader",
-  /** Makes a voter commit and then call the member that the body names. Returns whether that has responded, or `"late"`. Called by that member. */
+  /**
+   * A member asks a voter to write to its storage and then call that member back. The body is the member's id. Returns
+   * whether the member has responded, or `"late"` if the voter's timer fired first.
+   */
   callBack: "/call-back",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */
   join: "/join",
@@ -91,7 +100,10 @@ export const internalPath = {
   delete: "/delete-group",
   /** Makes this object a founder of a group that replaces a deleted one: `FoundRequest`, `NodeStatus` or null without a node. */
   found: "/found-group",
-  /** Like `found` without a `founding`, from a Worker of 0.2.0. A node of that release begins alone. */
+  /**
+   * The form of `found` that a Worker of 0.2.0 sends, without `FoundRequest.founding`. A node of that release begins
+   * alone.
+   */
   create: "/create-group",
 } as const;
 
@@ -108,7 +120,10 @@ export const internalHeader = {
    * the value of a header in its logs if the name contains `secret` (workerd, api/trace.c++).
    */
   shortBody: "x-raft-secret",
-  /** Request: the `LibraryMachine` for which the library has encoded it. Missing from a user's own calls, and before 0.9.0. */
+  /**
+   * Request: which of the library's own state machines (`LibraryMachine`) the body is encoded for. It is missing from a
+   * user's own calls, and before 0.9.0.
+   */
   machine: "x-raft-machine",
   /** Request: how long the caller still waits, in whole milliseconds. */
   timeoutMs: "x-raft-timeout-ms",

@@ -41,7 +41,7 @@ export function readTransferRequest(body: Uint8Array): TransferRequest | string 
   return { to, ...(isChoice === true && { isChoice }), ...(isClaim === true && { isClaim }) };
 }
 
-/** Returns the paths of the fields that both functions ignore. */
+/** Returns the paths of the fields in a body that `readChangeRequest` or `readTransferRequest` would ignore. */
 export function unknownFields(body: Uint8Array, kind: "members" | "transfer"): readonly string[] {
   const beyond = (value: unknown, path: string, known: readonly string[]): string[] =>
     Object.keys(fieldsIn(value)).flatMap((name) => (known.includes(name) ? [] : path + name));

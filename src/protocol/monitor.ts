@@ -8,12 +8,12 @@
  */
 
 /**
- * One object of the deployment, with the class of the nodes. It is not replicated, so that it costs no consensus and responds
- * while groups do not. The loss of its storage loses nothing that the next survey and the next backup do not restore, except
- * for counts and log lines of requests. No node can have this name.
+ * The address of the monitor, which is a single Durable Object of the same class as the nodes. It is not replicated, so
+ * that it costs no consensus and responds while groups do not. If it loses its storage, the next survey and the next
+ * backup restore everything except the counts and log lines of requests. No node can have this name.
  *
- * It is in the region of the first node of `RAFT_MEMBERS`. A survey costs up to three calls to it, and a node's notice of waking
- * two calls and three rows. While it is down, surveys ask all groups, and the ages of backups are unknown.
+ * It is in the region of the first node of `RAFT_MEMBERS`. A survey costs up to three calls to it, and a node's notice
+ * of waking two calls and three rows. While it is down, surveys ask all groups, and the ages of backups are unknown.
  */
 export const monitorObject = { group: "_system", node: "_monitor", path: "/monitor" } as const;
 
@@ -68,7 +68,10 @@ export const sendAfterMs = 5000;
 export type MonitorCall =
   /** Returns a list with the notes of one group. */
   | { readonly kind: "read"; readonly group: string }
-  /** Returns the notes of up to `limit` groups, each with `wakes`. Those that a survey has seen come first. */
+  /**
+   * Returns the notes of up to `limit` groups, each with `wakes`, the number of its `woke` calls. Groups that a survey
+   * has seen come first.
+   */
   | { readonly kind: "list"; readonly limit: number }
   /** Returns `backup` and `backupFailed` of all groups. */
   | { readonly kind: "backups" }
@@ -87,7 +90,10 @@ export type MonitorCall =
 /** The label of the requests beyond the limit of series. No group can have this name. */
 const overflow = "_other";
 
-/** Adds to a series. Beyond `maxSeries`, new ones keep only their status. */
+/**
+ * Adds a count to the series with the same status, group and token. Once there are `maxSeries` series, a new
+ * combination is counted only by its status.
+ */
 export function addCount(series: Map<string, RequestCount>, added: RequestCount, maxSeries: number): void {
   const keyOf = ({ group, status, token }: RequestCount): string => `${status} ${group} ${token}`;
   const fits = series.size < maxSeries || series.has(keyOf(added));
@@ -96,7 +102,7 @@ export function addCount(series: Map<string, RequestCount>, added: RequestCount,
   series.set(key, { ...one, count: one.count + (series.get(key)?.count ?? 0) });
 }
 
-/** Adds to a series of `Troubles`. Beyond `maxSeries`, new ones keep only their code. */
+/** Adds to a series of `Troubles`. Once there are `maxSeries` series, a new one is counted only by its error code. */
 export function addTrouble(counts: Troubles["counts"], series: string, count: number, maxSeries: number): void {
   const fits = series in counts || Object.keys(counts).length < maxSeries;
   const name = fits ? series : series.replace(/ .*/, ` ${overflow}`);

@@ -4,11 +4,11 @@ import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { internalHeader } from "./calls.ts";
 
-// To read a body costs the receiver another event-loop iteration, and a write would wait for seven of them.
+// Reading a body costs the receiver another event-loop iteration, and a write would wait for seven such iterations.
 //
-// A call with its body in the header is a GET request. Nodes before 0.2.0 refuse it before it takes effect, so a caller
-// sends one only to an object that has responded in this way. With the header, even an empty one, a caller says that it
-// can read such responses.
+// A call with its body in the header is a GET request. Nodes before 0.2.0 refuse such a call before it takes effect. So
+// a caller sends one only to an object whose response has had the header too. By sending the header, even an empty one,
+// a caller says that it can read responses with the body in the header.
 
 /**
  * The longest body that travels in the header. In base64 it is a third longer, and Cloudflare allows 16 KB for a
@@ -61,7 +61,7 @@ export class ShortBodyReaders {
     else if (this.objects.size < maxReaders) this.objects.add(object);
   }
 
-  /** Called when an object may have restarted with 0.1.0. */
+  /** Called when an object may have restarted with release 0.1.0, which does not read the header. */
   forget(object: string): void {
     this.objects.delete(object);
   }
@@ -72,7 +72,7 @@ function bodyInHeader(message: Request | Response): Uint8Array | undefined {
   // With an empty header, a POST request says only what its caller can read.
   if (text === null || (text === "" && message instanceof Request && message.method !== "GET")) return undefined;
   const body = decodeBase64(text);
-  // The message has no other body. An empty one would be another command, or another result.
+  // The message has no other body to fall back on. An empty body in its place would be a different command or result.
   if (body === undefined) throw new MalformedError("the header with the body is invalid");
   return body;
 }

@@ -9,7 +9,10 @@
 
 import type { CallOutcome } from "./calls.ts";
 
-/** The most commands of a stream that have no answer yet. A session remembers as many results. */
+/**
+ * The most commands of a stream that have no answer yet. A client's session, by which the store recognizes repeated
+ * commands, remembers as many results.
+ */
 export const maxOpenCommands = 1000;
 /** The most characters of one message. */
 export const maxMessageLength = 4 * 1024 * 1024;
@@ -67,14 +70,16 @@ export interface StreamEnd {
 }
 
 /**
- * Begins the name of a stream whose client has limited rights or a quota, before its base64url. A node of a release
- * that does not know such limits must not serve the stream. It refuses this name, because the dot is not in base64url.
+ * A stream's name is in base64url, and gets this prefix if the client has limited rights or a quota. A node of a
+ * release that does not know such limits must not serve the stream. It refuses this name, because the dot is not in
+ * base64url.
  */
 export const limitedMark = "limited.";
 
 /**
- * Request for a WebSocket of messages: when it ends, in milliseconds since 1970, because its client has to be authorized again. It
- * ends in place of the first message after that, so that an idle one costs nothing. Missing: never.
+ * A header of the request that opens a WebSocket: the time at which the client has to be authorized again, in
+ * milliseconds since 1970. The node closes the socket when the first message after that time arrives, so that an idle
+ * socket costs nothing. Without the header, the socket does not expire.
  */
 export const endsAtHeader = "x-raft-ends-at-ms";
 
@@ -112,9 +117,10 @@ export interface MessageReader {
   /** Called if an earlier reader has answered messages of the same connection, before its node left memory. */
   resumed?(): void;
   /**
-   * Null for a message with more than `maxOpenCommands`, which need not be parsed.
+   * Parses a message into its commands. Returns null if it has more than `maxOpenCommands`, which need not be parsed.
    *
-   * @param fits takes the `builtBytes` so far. If it returns false, the rest is not parsed, and the result is null
+   * @param fits is called with the memory that the parsed commands take so far (`StreamedCommands.builtBytes`). If it
+   * returns false, the rest is not parsed, and the result is null
    */
   read(text: string, fits?: (builtBytes: number) => boolean): StreamedCommands | null;
 }
