@@ -19,7 +19,7 @@ import type { ElectionTiming } from "./timing.ts";
 export interface KeptLeadership {
   /** At a follower: its leader. */
   readonly leader?: NodeId;
-  /** At a leader that may continue its term after a restart: its last round. */
+  /** At a leader that may continue its term after a restart: the number of its last round of heartbeats. */
   readonly round?: number;
 }
 
@@ -31,7 +31,7 @@ export interface QuiescentState extends KeptLeadership {
   readonly led: boolean;
   /** The cluster time at that moment, as far as this node knew it. */
   readonly timeMs: number;
-  /** The same moment on the clock of `nowMs`; on the wall clock where it is stored. */
+  /** The same moment on the node's own clock (`nowMs`). In the stored form of this state, it is on the wall clock. */
   readonly sinceMs: number;
   /**
    * Only stored together with a `round`: the host's record of the latest attempts of writes (`WriteAttempts.toStore`).

@@ -57,7 +57,10 @@ export function entryBytes(entry: Entry): number {
   return entry.data.length + overheadBytes;
 }
 
-/** From this version on, no node applies an entry whose rules it does not know. */
+/**
+ * From this version of the state machine's rules (`Entry.rules`) on, no node applies an entry whose rules it does not
+ * know.
+ */
 export const firstGuardedRules = 6;
 
 /** A configuration change, as a log entry carries it. */

@@ -19,7 +19,7 @@ export class Follower implements Role {
   deadlineMs: number;
   /** When the leader of this term was last heard; null if it was not. */
   lastContactMs: number | null = null;
-  /** When it was first heard. */
+  /** When the leader of this term was first heard. */
   private firstContactMs = Number.POSITIVE_INFINITY;
   /**
    * False if the node has started in this role, instead of entering it in an election. It then does not know how long
@@ -105,7 +105,7 @@ export class Follower implements Role {
     const { heartbeatMs } = this.raft.timing;
     if (!this.graceUsed && nowMs - this.deadlineMs > heartbeatMs) {
       // A timer that is this late means that this node stood still, not its leader. Heartbeats may already wait to be
-      // handled, so allow the time of two before an election.
+      // handled, so the node waits for two more heartbeat intervals before an election.
       this.graceUsed = true;
       this.deadlineMs = nowMs + this.raft.drawGraceMs();
       return;

@@ -57,8 +57,8 @@ interface IteratorReturnResult<Result> {
 }
 type IteratorResult<Item, Result = undefined> = IteratorYieldResult<Item> | IteratorReturnResult<Result>;
 type BuiltinIteratorReturn = intrinsic;
-// As in TypeScript's own library, the result of a walk is `any` unless said: few walks have one, and `unknown` would ask
-// every generator for it.
+// As in TypeScript's own library, the return type of an iterator defaults to `any`. Few iterators return a value, and
+// with `unknown` every generator would have to declare the type.
 /* oxlint-disable typescript/no-explicit-any */
 interface Iterator<Item, Result = any, Sent = undefined> {
   next(...sent: [] | [Sent]): IteratorResult<Item, Result>;

@@ -21,9 +21,12 @@ export class LeaderCheck {
   /** How often the subscribers need the proof, in milliseconds; infinite without subscribers. */
   intervalMs = Number.POSITIVE_INFINITY;
   private readonly raft: Core;
-  /** The times of the requests without a reply. From a distant leader it can take longer than an election timeout. */
+  /**
+   * When each unanswered request was sent, by its id. Several are kept, because the reply of a distant leader can take
+   * longer than an election timeout.
+   */
   private readonly requests = new Map<number, number>();
-  /** When the latest request was sent, or the one that has a reply. */
+  /** When the latest request was sent. Once a reply has arrived, when the request that it answers was sent. */
   private askedAtMs = Number.NEGATIVE_INFINITY;
   /** The leader's commit index when it replied; null when this follower has committed up to there, or has no reply. */
   private repliedIndex: number | null = null;

@@ -68,7 +68,10 @@ export class Leader implements Role {
    * was elected itself.
    */
   readonly resumedIndex: number;
-  /** The end of the log when the host last depended on its memory (`dependOnMemory`). */
+  /**
+   * The last index of the log when the host last relied on state that it has only in memory (`dependOnMemory`). Until
+   * the log has grown beyond it, this term may not be continued after a restart.
+   */
   private rememberedIndex = -1;
 
   /**

@@ -47,7 +47,10 @@ const scanBytes = 1024 * 1024;
 export class RaftLog {
   /** While true, committed entries are not applied, except up to a change of the configuration (`Raft.suspend`). */
   isSuspended = false;
-  /** The newest rules of a committed entry, which the log may not have any more. The host stores them. */
+  /**
+   * The newest rules that any committed entry has named. That entry may have left the log, so the host stores this
+   * value.
+   */
   committedRules = 0;
   private first: number;
   private previousTerm: number;

@@ -14,8 +14,8 @@ interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   /**
-   * The sender's term. In a pre-vote request and its grant, the term that the election would have. If a node refuses its vote
-   * because it has a leader, the candidate's term.
+   * The sender's term, with two exceptions. A pre-vote request and its grant have the term that the election would
+   * have. If a node refuses its vote because it has a leader, its reply has the candidate's term.
    */
   readonly term: number;
 }
@@ -102,7 +102,7 @@ export interface HeartbeatReply extends Envelope {
 export interface Snapshot {
   /** The last entry that the snapshot includes. */
   readonly index: number;
-  /** The term and the stamp of that entry. */
+  /** The term and the cluster time of that entry. */
   readonly term: number;
   readonly timeMs: number;
   /** The configuration after that entry. */

@@ -31,7 +31,10 @@ export interface RaftOptions {
   readonly keepLeader?: boolean;
   /** Quiescent followers know their leader after a restart, so a request wakes that node first. `keepLeader` implies it. */
   readonly rememberLeader?: boolean;
-  /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
+  /**
+   * With `keepLeader`, a group becomes quiescent before `idleAfterMs` even if a lease in the state machine ends soon.
+   * An outage can then end that lease.
+   */
   readonly idleWithLeases?: boolean;
   /** Start an election only after a majority has agreed to vote (pre-vote; thesis, section 9.6). */
   readonly preVote: boolean;
@@ -45,11 +48,12 @@ export interface RaftOptions {
    * The leader uses no lease while other clocks show that its own lags. Without lease reads, no read depends on a clock.
    */
   readonly leaseReads: boolean;
-  /** How much earlier the lease ends than the promises behind it, in milliseconds. */
+  /** How much earlier the leader's lease ends than the followers' promises not to vote, in milliseconds. */
   readonly maxClockDriftMs: number;
   /**
-   * How far the stamp of an entry may be behind after a clock has lagged, in milliseconds (`ClusterTime`). It must be
-   * more than a heartbeat. If missing, the jumps of clocks count in full.
+   * How far the time in an entry (`Entry.timeMs`) may be behind after a node's clock has lagged, in milliseconds
+   * (`ClusterTime`). It must be more than a heartbeat. If missing, a jump of a clock counts in full as time that has
+   * passed.
    */
   readonly clockMarginMs?: number;
   /** The most bytes of entries in one message. A larger entry is sent alone. */
@@ -62,7 +66,10 @@ export interface RaftOptions {
   readonly maxUncommittedBytes: number;
   /** The most bytes of entries that are applied in one transaction. */
   readonly maxApplyBytes: number;
-  /** After so much work, in rows, a turn applies no further command. */
+  /**
+   * Once the commands of one event have cost this much work, counted in rows of storage, the node applies no further
+   * command in that event.
+   */
   readonly maxApplyWork: number;
   /** The most bytes of saved entries in memory, for peers that are nearly up to date. */
   readonly maxCachedBytes: number;

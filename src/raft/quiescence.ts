@@ -94,7 +94,8 @@ export class Quiescence {
 
   /**
    * Called at each heartbeat. After a jump of the clock, the peers seem to have been silent for long. But they have had
-   * no time to respond, and a repair has had none to examine them. So the wait for silent peers begins again.
+   * no time to respond, and the automatic repair of missing nodes has had no time to examine them. So the wait for
+   * silent peers begins again.
    */
   onHeartbeat(nowMs: number): void {
     if (nowMs - this.heartbeatAtMs > this.maxGapMs) this.awakeSinceMs = nowMs;
