@@ -35,9 +35,15 @@ export function contentsOf(value: object): Contents | undefined {
 }
 
 export interface Replacer {
-  /** Replaces a function, an instance of a class, or a container that `isClosed`. */
+  /**
+   * Returns the replacement for a function, an instance of a class, or a container that `isClosed` excludes from the
+   * walk.
+   */
   readonly replace: (part: object) => unknown;
-  /** Returns the container whose contents are then replaced in place. Without it, that is the original. */
+  /**
+   * Returns the container in which the contents are replaced, such as a copy. Without `open`, the original container is
+   * changed.
+   */
   readonly open?: (container: object) => object;
   readonly isClosed?: (container: object, depth: number) => boolean;
 }

@@ -61,7 +61,10 @@ export function residenceIn(sql: Sql): number {
   return readMark(sql, residenceMark) ?? 0;
 }
 
-/** Whether the rows are not those of the object, because it is still arriving or has moved back. No method may run. */
+/**
+ * Whether the ordinary Durable Object serves, because its data is still moving here or has moved back. The rows here
+ * are then not valid, so no method may run.
+ */
 export function isVacant(sql: Sql): boolean {
   return residenceIn(sql) % 2 === 1;
 }

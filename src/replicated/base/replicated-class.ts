@@ -50,13 +50,13 @@ export interface Scope {
    * Call it for each promise that the storage returns to the code, which may then continue after the method's return.
    */
   readonly promised: () => void;
-  /** Takes what the code passes to `ctx.waitUntil`. */
+  /** Collects the promises that the code passes to `ctx.waitUntil`. */
   readonly unawaited: { add(promise: Promise<unknown>): void };
   /** Undoes all that `work` writes if it throws. */
   readonly attempt: ReplicatedClass["attempt"];
   /** Begins a transaction that awaits. Returns the function that undoes it. */
   readonly begin: () => () => void;
-  /** Collects the code's calls of bindings, which leave after the commit. Null if they may leave at once. */
+  /** Collects the code's calls to bindings, which are sent after the commit. Null if such calls may be sent at once. */
   readonly deferred: DeferredCall[] | null;
   readonly run: MethodRun;
   /**
@@ -81,9 +81,12 @@ export interface Scope {
 /** A method of the class. */
 export interface Code {
   run(...args: readonly unknown[]): unknown;
-  /** Whether it is known to go on after it has returned. Other code can return a promise, too. */
+  /** Whether the method is known to continue after it has returned. If this is false, it can still return a promise. */
   readonly isAsync: boolean;
-  /** Whether it has the real globals and bindings, and can await anything. Its node does nothing else meanwhile. */
+  /**
+   * Whether the method runs with the real globals and bindings, and can await anything. Its node does nothing else
+   * meanwhile.
+   */
   readonly reachesOutside?: boolean;
 }
 
@@ -115,7 +118,7 @@ export class Unfinished {
   }
 }
 
-/** The last part of the message with which a wrapped class is refused a wait for the outside. */
+/** The end of the error message for a wrapped class that awaits an outside event where that is not allowed. */
 export const waitingAdvice = `To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.${nodeCompatAdvice}`;
 
 /** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */

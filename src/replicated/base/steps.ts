@@ -14,7 +14,7 @@ export type Steps<Result> = Generator<Step, Result, unknown>;
 type Step =
   | { readonly attempt: Steps<unknown> }
   | Awaiting
-  /** Lets code go on that nothing awaits, until it has stopped making progress. */
+  /** Lets work that was started without an `await` continue, until it has stopped making progress. */
   | { readonly progress: () => number }
   /** Waits for a later event, before which other objects can run. */
   | { readonly event: Promise<unknown> };
@@ -52,7 +52,8 @@ export class WaitsForOutside extends TypeError {}
 export const maxIdleMicrotasks = 100_000;
 /**
  * Work that a method has started without awaiting it counts as ended after this many microtasks without progress. Until
- * then it sees the replaced clock and globals of its call. Each call that can have such work waits for all of them.
+ * then that work sees the replaced clock and globals of its call. Each call that can have such work waits for this
+ * whole number of microtasks.
  */
 export const quietMicrotasks = 1000;
 
@@ -61,7 +62,10 @@ export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
   return (yield { attempt: steps }) as Result;
 }
 
-/** Takes the steps without any effect on the tables. `mayHaveWritten` is called after them. */
+/**
+ * Runs the steps and then undoes their writes. `mayHaveWritten` is called after the steps, and the rollback is skipped
+ * if it returns false.
+ */
 export function* undone<Result>(steps: Steps<Result>, mayHaveWritten = (): boolean => true): Steps<Result> {
   const results: Result[] = [];
   function* andUndo(): Steps<Result> {
@@ -88,7 +92,10 @@ export class Runner {
   private readonly save: () => () => void;
   private readonly hasSearches: () => boolean;
 
-  /** @param save is called when a transaction begins, and its result if the transaction is undone */
+  /**
+   * @param save is called when a transaction begins. It returns a function, which is called if the transaction is
+   * undone
+   */
   constructor(transactions: Transactions, save: () => () => void, hasSearches: () => boolean) {
     this.transactions = transactions;
     this.save = save;

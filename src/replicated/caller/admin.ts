@@ -33,7 +33,10 @@ export interface ObjectStatus {
   readonly group: string;
   /** Null if no node that responds is the leader. */
   readonly leader: string | null;
-  /** The last refusal within a week that no caller has seen, such as that of `fetch` in an alarm. Missing if there is none. */
+  /**
+   * The last operation within a week that the library has refused without any caller seeing the error, such as a
+   * `fetch` in an alarm. Missing if there is none.
+   */
   readonly refusal?: NonNullable<NodeStatus["unseenRefusal"]>;
   /** Each member with its own status, or with the reason why it has given none. */
   readonly nodes: readonly (MemberSpecification & {
@@ -53,11 +56,13 @@ export interface ObjectAdmin {
   /** Stores that stream in R2. If it fails, the key keeps its former content. */
   exportTo(bucket: R2Bucket, key: string): Promise<R2Object>;
   /**
-   * Replaces the data with that of an export that has the same version of the tables. It creates a deleted object again. A damaged
-   * or incomplete export changes nothing.
-   * The source is read three times, and reopened if it breaks after the first. Effects of other objects get an error as their
-   * result during a restore of several steps. After a restore into another object, new schedules can reuse the ids of those
-   * that ran before the export, so delete a stored id when its method runs.
+   * Replaces the data with that of an export that has the same version of the tables. It creates a deleted object
+   * again. A damaged or incomplete export changes nothing.
+   *
+   * The source is read three times, and is reopened if it breaks after the first reading. While a restore of several
+   * steps is running, effects that other objects send to this one get an error as their result. After a restore into
+   * another object, new schedules can reuse the ids of schedules that ran before the export. So if you store the id of
+   * a schedule, delete it when its method runs.
    */
   restore(source: ExportSource): Promise<void>;
   /** The same for an export in R2. */
@@ -66,9 +71,9 @@ export interface ObjectAdmin {
   delete(): Promise<void>;
   /** Lets a deleted object begin again without any data. Does nothing to one that exists. */
   create(): Promise<void>;
-  /** Adds a node with a new id, and removes the other one when the new one has all data. */
+  /** Adds the node `by`, which needs a new id, and removes the node `id` once the new node has all data. */
   replaceNode(id: string, by: ObjectNode): Promise<void>;
-  /** Adds and removes nodes until the object has these. */
+  /** Adds and removes nodes until the object has exactly the given nodes. */
   setNodes(nodes: readonly ObjectNode[]): Promise<void>;
   /**
    * Continues with one node after the others are lost for good. Refused while a majority responds, and without `force` if another

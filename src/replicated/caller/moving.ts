@@ -18,8 +18,9 @@ import { type Absence, absenceIn, notHere } from "../transfer/residence.ts";
 
 export interface MoveOptions {
   /**
-   * If both sides have taken writes, the one whose data stays. The data of the other one is lost. With `"plain"`, the alarm that the
-   * plain object last had comes back too, and runs even if it has already run in the replicated object.
+   * If both the plain and the replicated object have taken writes, says whose data stays. The data of the other object
+   * is lost. With `"plain"`, the alarm that the plain object last had comes back too, and runs even if it has already
+   * run in the replicated object.
    */
   readonly keep?: "plain" | "replicated";
   /** Confirms that an id is from `newUniqueId`. A named object must move under its name, which its id does not show. */
@@ -85,7 +86,11 @@ export function unlessAbsent<Result>(
   });
 }
 
-/** Without `movingFrom`, a call would start a second object beside the plain one. Returns undefined if no class moves here. */
+/**
+ * Returns the route of a stub without `movingFrom()`, or undefined if no class moves to this binding. If the data is
+ * still in the plain object, an unchecked call would start a second object beside it. So this route rejects a call to a
+ * replicated object that has neither received its data nor been used.
+ */
 export function guardedRoute(namespace: DurableObjectNamespace, env: object): Route | undefined {
   if (!isAmong(moveTargets, namespace, env) || !mayWrite(env, "0.5")) return undefined;
   return (call) =>
@@ -106,7 +111,7 @@ export function movingRoute(
   open: () => OldObject,
 ): Route {
   let stub: OldObject | undefined;
-  // While the old object has calls of this stub, a direct one could overtake them.
+  // Counts this stub's pending calls to the plain object. A direct call to the replicated object could overtake them.
   let plainCalls = 0;
   // Calls keep their order only on one stub, and a stub can be broken after an error.
   const withOld = async <Result>(work: (old: OldObject) => Promise<Result>): Promise<Result> => {

@@ -60,8 +60,9 @@ export interface ReplicaNamespace<Class> extends Replicas<Class>, Omit<DurableOb
 /** A namespace whose objects move on their first use. */
 export interface Moving {
   /**
-   * Moves an object now, in the direction of the settings, and returns the side that has it. If it throws an error, the object goes on
-   * serving, and you can call it again.
+   * Moves an object's data now, between the plain and the replicated class in the direction that the settings give.
+   * Returns which of the two has the data. If it throws an error, the object goes on serving, and you can call it
+   * again.
    */
   move(which: string | DurableObjectId, options?: MoveOptions): Promise<"plain" | "replicated">;
 }
@@ -75,7 +76,10 @@ type Movable<Namespace> = Namespace & {
   movingFrom(old: Binding): Namespace & Moving;
 };
 
-/** Its stubs and the namespace itself fit wherever the platform's types did, such as in routers and in the signatures of helpers. */
+/**
+ * The namespace for a class that was written as a plain one. It and its stubs fit wherever the platform's types did,
+ * such as in routers and in the signatures of helpers.
+ */
 type PlainNamespace<Plain, Bound extends BoundClass> = {
   get(id: DurableObjectId, options?: StubOptions): OrderedStub<Plain> & DurableObjectStub<Bound>;
   getByName(name: string, options?: StubOptions): OrderedStub<Plain> & DurableObjectStub<Bound>;

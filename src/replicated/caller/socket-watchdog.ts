@@ -12,7 +12,10 @@ import { collect } from "../calls/collect.ts";
 import { type Claim, interrupted } from "../codec/claim.ts";
 import { type Closing, lifelineHeader, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
 
-/** The pause between two probes, by whether the client has sent anything. A node leaves memory during the longer one. */
+/**
+ * The pause between two probes: `sending` if the client has sent anything since the last probe, and otherwise
+ * `listening`. The longer pause lets the node leave memory.
+ */
 const pauseMs = { sending: 2000, listening: 90_000 };
 /** How long an echo may take. A node that is silent for so long has also lost its followers. */
 const patienceMs = 10_000;

@@ -30,8 +30,8 @@ const patienceMs = 1000;
 /** The timeout of a probe. If the node hangs, the probe occupies one of its caller's six connections for so long. */
 const probeMs = 3000;
 /**
- * Matches the errors of a node whose id has no name, which blame a call through the bare binding. This caller has given
- * a name, so the real cause is a runtime that has dropped it.
+ * Matches the errors that a node throws if its id has no name. Their text assumes that the caller has used the binding
+ * without `replicas()`. But this caller has given a name, so the real cause is a runtime that has dropped the name.
  */
 const withoutName = /is replicated\. Use replicas\(binding\)|has a name, and no id/;
 const lostName = `The runtime is too old to give an object the name of its id. ${newerRuntimeAdvice}`;
@@ -42,8 +42,8 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
   if (working.has(namespace)) return await call(target);
   const { promise: broken, reject } = Promise.withResolvers<never>();
   let failure: Error | null = null;
-  // The call's search for a leader goes on after we have thrown that error, and the next deploy can give it one. This
-  // check keeps it from taking effect then.
+  // The call keeps searching for a leader after we have thrown the constructor's error, and may find one after the next
+  // deploy. This check keeps the call from taking effect then.
   const checkAgain = (): Promise<void> => (failure === null ? Promise.resolve() : Promise.reject(failure));
   const hasAnswered = (): boolean =>
     working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined;
@@ -76,7 +76,8 @@ async function sharedFailureOf(target: Target): Promise<string | null> {
   const check: Check = { reason: null, waiters: new Waiters(), untilMs: Date.now() + probeMs };
   ofClass.set(target.group, check);
   checks.set(namespaceOf(target), ofClass);
-  // Nodes that end at the same moment, as in a deploy, start again at the second request.
+  // A deploy can end all nodes at the same moment, with the same error. They start again at the second request, so the
+  // error counts only if it occurs twice.
   const first = await failureOf(target);
   if (first !== null && first === (await failureOf(target))) check.reason = first;
   ofClass.delete(target.group);

@@ -32,8 +32,9 @@ const withoutBody = new Set([101, 204, 205, 304]);
 type Send = (args: Uint8Array) => Promise<CallResult>;
 
 /**
- * One call of `stub.fetch`. While its object moves, it can be sent to one side and then to the other. It then continues
- * with the request that was refused, which may follow a redirect.
+ * One call of `stub.fetch`. While an object's data moves between an ordinary ("plain") Durable Object and a replicated
+ * object, one of the two can refuse the call, which is then sent to the other. It continues with the request that was
+ * refused, which may be the result of a redirect.
  */
 export class WrappedFetch {
   readonly request: Request;
@@ -57,7 +58,10 @@ export class WrappedFetch {
     this.watchesSockets = watchesSockets;
   }
 
-  /** For a plain object. Packing has used up the body of the given request. */
+  /**
+   * The request to send to a plain object. Packing consumes the body of the given request, so a packed request is
+   * rebuilt.
+   */
   get unread(): Request {
     if (this.next === undefined) return this.request;
     const { signal, redirect } = this.request;
@@ -106,7 +110,10 @@ export class WrappedFetch {
     return (this.next = { url, method, args: encodeArguments({ method: "fetch", args: [packed] }) });
   }
 
-  /** The class would otherwise keep a socket whose client never got it. */
+  /**
+   * Passes the response to the caller. If the caller has given up, closes the response's WebSocket instead, or the
+   * class would keep a socket that has no client.
+   */
   private deliver(response: Response, resolve: (response: Response) => void): void {
     if (!this.signal.aborted) return resolve(response);
     response.webSocket?.accept();

@@ -60,7 +60,8 @@ export async function finalResult(target: Target, first: CallResult, signal?: Ab
 }
 
 /**
- * Reading fails if the node fails or hangs, or if the signal aborts.
+ * Returns the body of a response that the claim's node streams. Reading it fails if the node fails or hangs, or if the
+ * signal aborts.
  *
  * @param keepsEncoding whether the caller wants a compressed body as it is
  */
@@ -88,7 +89,7 @@ async function collectResult(target: Target, claim: Claim, signal?: AbortSignal)
   return decodeResult(new Uint8Array(await whileOpen<ArrayBuffer | Uint8Array>(target, claim, bytes)));
 }
 
-/** The node learns that a caller has left when that cancels the body. */
+/** Cancels the body when the signal aborts, which is how the node learns that the caller has left. */
 function untilAborted({ body }: Response, signal: AbortSignal): BodySource {
   const source = sourceOf(body as ReadableStream);
   if (signal.aborted) source.cancel();

@@ -34,7 +34,10 @@ const bindings = new WeakMap<object, DurableObjectNamespace>();
 const silent = new BoundedMap<string, true>(256);
 let present: FanOut | null = null;
 
-/** The platform does not tell which request is running. But calls that begin without an `await` between them belong to one. */
+/**
+ * Adds a call to the fan-out of its request. The platform does not tell which request is running, but calls that begin
+ * without an `await` between them belong to the same request.
+ */
 export function joinFanOut(namespace: object, group: Group): FanOut {
   // The fan-out ends with the next microtask. Each call queues that again, because the microtasks of an object that is
   // reset can be lost.
@@ -73,7 +76,10 @@ export class FanOut {
     this.groups.set(namespace, groups.add(group));
   }
 
-  /** Returns a target whose calls wait outside of the platform's queue until a node in their place has answered a probe. */
+  /**
+   * Returns a target whose calls wait outside of the platform's queue until a node with the same node id and region has
+   * answered a probe.
+   */
   guard(target: Target): Target {
     if (this.objects < 2 || this.objects * target.members.length <= maxDirectNodes) return target;
     const namespace = target.env.RAFT_NODE;

@@ -19,7 +19,10 @@ import { identityIn } from "./ids.ts";
 import { read, withName, write } from "./object-calls.ts";
 import { groupOf } from "./object-names.ts";
 
-/** As a read it calls `findEntry`, and as a write `storeEntry`. No class can have a method of this name. */
+/**
+ * The internal method by which callers use the index. As a read it calls `findEntry`, and as a write `storeEntry`. No
+ * class can have a method of this name.
+ */
 export const indexMethod = "#id";
 
 interface Entry {
@@ -58,7 +61,10 @@ export async function nameById(target: Target): Promise<string | null> {
   return name;
 }
 
-/** An object that has moved in under its id moves again when it learns its name. */
+/**
+ * Drops the cached name for an id. An ordinary object that was called only by its id moves in with that id as its name,
+ * and moves again when it learns its real name.
+ */
 export function forgetName(target: Target): void {
   knownNames.get(namespaceOf(target))?.delete(target.group);
 }

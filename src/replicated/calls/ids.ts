@@ -19,7 +19,10 @@ export const nameMethod = "#name";
 export interface Identity {
   readonly id: string;
   readonly name?: string;
-  /** An export carries the identity, but a copy under another name must not take it. */
+  /**
+   * The group that the identity belongs to. An export includes the identity, but a copy that is restored under another
+   * name must not adopt it.
+   */
   readonly group: string;
 }
 
@@ -54,12 +57,15 @@ export function idWithText(
   return giveText(giveName(id ?? ({} as DurableObjectId), name), () => text);
 }
 
-/** The platform's id has no name if it comes from a text, or if the name is long. This function changes the id. */
+/**
+ * Sets `name` on the given id, and returns that id. The platform's id has no name if it was parsed from a text, or if
+ * the name is long.
+ */
 export function giveName(id: DurableObjectId, name: string | undefined): DurableObjectId {
   return id.name === name ? id : Object.defineProperty(id, "name", { value: name, enumerable: true });
 }
 
-/** Changes how the id gets its text, by which it then compares itself with other ids. */
+/** Replaces the id's `toString`, and makes its `equals` compare the texts of two ids. */
 export function giveText(id: DurableObjectId, toString: () => string): DurableObjectId {
   const equals = (other: DurableObjectId): boolean => other.toString() === toString();
   return Object.defineProperties(id, {
@@ -103,7 +109,10 @@ export function requireId(text: string, hasIndex: boolean): string {
   );
 }
 
-/** Throws an error for which `needsName` is true until the name is stored. */
+/**
+ * Returns the object's name. If the group's name is a hash and the object's name is not stored yet, throws an error
+ * that `needsName` recognizes.
+ */
 export function nameIn(sql: Sql, group: string): string {
   const name = plainGroupOf(group) ?? storedName(sql);
   if (name !== null) return name;

@@ -58,9 +58,9 @@ export async function write(target: Target, call: Sent<WriteCall>): Promise<Call
 }
 
 /**
- * Runs `work`. If an object's name is not valid for a group, the group has its hash, and so does not know the name. A
- * class from `replicate()` can read the name from `ctx.id`, so it refuses all calls until then. In that case this
- * function sends the name, and runs `work` again.
+ * Runs `work`. If an object's name is not valid for a group, the group is named by its hash, and so does not know the
+ * name. A class from `replicate()` can read the name from `ctx.id`, so the object refuses all calls until it has been
+ * sent its name. After such a refusal, this function sends the name, and runs `work` again.
  */
 export async function withName<Result>(target: Target, name: string, work: () => Promise<Result>): Promise<Result> {
   try {
@@ -78,7 +78,10 @@ export async function propose(target: Target, command: Uint8Array): Promise<void
   await clientOf(target).propose(target, command, true);
 }
 
-/** Returns a function that throws an error again, with a stub's advice in place of that for the HTTP API. */
+/**
+ * The messages of `ApiError`s give advice for users of the HTTP API. Returns a function that rethrows an error with
+ * that `advice` replaced by `instead`, which suits the user of a stub.
+ */
 export function reworded(advice: RegExp, instead: string): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof ApiError)) throw error;
@@ -87,7 +90,10 @@ export function reworded(advice: RegExp, instead: string): (error: unknown) => n
   };
 }
 
-/** The client of a group advises an `Idempotency-Key`, which neither a stub nor a move takes. */
+/**
+ * Like `reworded`, for the sentence in which `ClusterClient` recommends an `Idempotency-Key`. Neither a stub nor a move
+ * takes such a key.
+ */
 export function advising(instead: string): (error: unknown) => never {
   return reworded(/[^.]*Idempotency-Key[^.]*\.$/, ` ${instead}`);
 }
@@ -102,7 +108,10 @@ export function stoppedResponding(node: string): ApiError {
   return new ApiError("timeout", message, { ambiguous: true });
 }
 
-/** The code of a class may take any time, so only a node that also leaves another call unanswered counts as hanging. */
+/**
+ * Waits for `sent`, and rejects if the node hangs. The code of a class may take any time, so the node counts as hanging
+ * only if it also leaves a request for its status unanswered.
+ */
 export async function whileResponding<Value>(target: Target, id: string, sent: Promise<Value>): Promise<Value> {
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
   const patienceMs = patienceOf(target);

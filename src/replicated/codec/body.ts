@@ -15,7 +15,10 @@ export interface BodySource {
   /** Returns undefined at the end. Its caller may detach the chunk. */
   readonly read: () => Promise<Uint8Array | undefined>;
   readonly cancel: (reason?: unknown) => void;
-  /** R2 takes only a body whose length is known beforehand, and any other is sent without `Content-Length`. */
+  /**
+   * The length of the body, if it is known beforehand. R2 refuses a body of unknown length, and the platform sends such
+   * a body without `Content-Length`.
+   */
   readonly length?: number | null | undefined;
 }
 
@@ -51,7 +54,10 @@ export function untilEnd(source: BodySource, ended: (isCanceled: boolean) => voi
   return { read, cancel, length: source.length };
 }
 
-/** Returns a stream of bytes, as the platform's bodies are. It reads its source so far ahead of its reader. */
+/**
+ * Returns a stream of bytes, as the platform's bodies are. It reads up to `aheadBytes` from its source before its
+ * reader asks for them.
+ */
 export function streamOf({ read, cancel, length }: BodySource, aheadBytes = 0): ReadableStream {
   const pull = async (controller: ReadableByteStreamController): Promise<void> => {
     let chunk = await read();
@@ -64,7 +70,10 @@ export function streamOf({ read, cancel, length }: BodySource, aheadBytes = 0): 
   return typeof length === "number" ? stream.pipeThrough(new FixedLengthStream(length)) : stream;
 }
 
-/** The same for a body that the platform may compress. workerd ends the compression only if it has seen a chunk, even an empty one (2026-12). */
+/**
+ * Like `streamOf`, for a body that the platform may compress. workerd ends the compression only if it has seen a chunk,
+ * even an empty one (2026-12). So a body that may be empty begins with an empty chunk.
+ */
 export function compressibleStream(source: BodySource, aheadBytes = 0): ReadableStream {
   if ((source.length ?? 0) > 0) return streamOf(source, aheadBytes);
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
@@ -89,7 +98,10 @@ export function completeStream(bytes: Uint8Array, length: number | null): Readab
   return new ReadableStream({ type: "bytes", start, ...(length !== null && { expectedLength: length }) });
 }
 
-/** A reader that has brought its own buffer waits until it gets that back. */
+/**
+ * Closes the stream. A reader that has supplied its own buffer keeps waiting until it gets that buffer back, so it is
+ * returned too.
+ */
 function close(controller: ReadableByteStreamController): void {
   controller.close();
   controller.byobRequest?.respond(0);

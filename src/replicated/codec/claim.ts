@@ -24,23 +24,27 @@ export const patienceHeader = "x-replicated-patience";
  */
 export const encodingHeader = "x-replicated-encoding";
 /**
- * The method of a command that runs no code of the class. Like any command, it takes the writes of later segments into
- * the log. A caller that has lost the node of its claim sends it with the claim's id, and gets the call's encoded
- * result if the last segment has stored one. No class can have a method of this name.
+ * The method of a command that runs no code of the class. Segments after a wait run between commands, and this command,
+ * like any other, takes their writes into the log. A caller that has lost the node of its claim sends it with the
+ * claim's id, and gets the call's encoded result if the last segment has stored one. No class can have a method of this
+ * name.
  */
 export const segmentMethod = "#turn";
 
 /**
- * The RPC method by which a caller exchanges functions and `RpcTarget`s with the node of a claim. It takes the ids of
- * claims. It either receives the references that the caller lends to one call, or returns a lease for each reference in
- * a result.
+ * The RPC method by which a caller exchanges functions and `RpcTarget`s ("references") with the node of a claim. It
+ * takes the ids of claims. It either receives the references among the arguments of one call, or returns a lease for
+ * each reference in a result. A lease is an RPC stub whose disposal tells the node that it can drop the reference.
  */
 export const meetMethod = "#meet";
 
 export interface Claim {
   readonly node: string;
   readonly id: Uint8Array;
-  /** With it, the claim is for the body or the WebSocket of this response. Otherwise it is for an encoded result. */
+  /**
+   * The status and headers of a response. If they are given, the claim is for the body or the WebSocket of that
+   * response. Otherwise it is for an encoded result.
+   */
   readonly head?: PackedResponse;
 }
 
@@ -55,7 +59,10 @@ export function claimIn(result: CallResult): Claim | undefined {
   return (result.error as { readonly goesOn?: Claim }).goesOn;
 }
 
-/** The errors with which a class has reset itself. A plain object fails its open calls with their own messages. */
+/**
+ * The errors with which a class has reset itself (`ctx.abort()`). An ordinary Durable Object fails its open calls with
+ * the message of such an error, so `interrupted` keeps that message too.
+ */
 export const aborts = new WeakSet<Error>();
 
 /** The error of a call whose instance has ended while the call waited. */

@@ -81,7 +81,10 @@ export function isEncoded({ headers }: Response): boolean {
   return ["gzip", "br"].includes(headers.get("content-encoding") ?? "");
 }
 
-/** A short body that is complete before `late` travels in the head, unless the platform has to encode it. Any other is the rest. */
+/**
+ * Splits a response into its head and the rest. A short body that is complete before the promise `late` resolves
+ * travels in the head, unless the platform has to compress it. Any other body is returned as the rest.
+ */
 export async function beginResponse(
   response: unknown,
   late: Promise<null>,
@@ -115,7 +118,10 @@ export function splitResponse(response: unknown): {
   return { head: { status, statusText, headers: [...headers], body: null, length: source?.length }, source };
 }
 
-/** Reads a body before its call is sent. It can be the slow upload of a client, so its time begins anew with each chunk. */
+/**
+ * Reads a body before its call is sent. The body can be the slow upload of a client, so the timeout `ms` begins anew
+ * with each chunk.
+ */
 export function readInTime(source: BodySource, of: "argument" | "request", ms: number): Promise<Uint8Array> {
   const giveUp = (): Error => {
     source.cancel();

@@ -21,7 +21,10 @@ import { type Attachments, encodeUpTo, errors, maxDepth } from "./values.ts";
  */
 const marks = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
 
-/** For arguments and results. It opens only containers, so it reads no field of a target. */
+/**
+ * Reduces the errors within arguments or a result. It looks only into containers such as arrays and plain objects, so
+ * it reads no field of an `RpcTarget`.
+ */
 export function asPassed<Value>(value: Value): Value {
   if (copiesErrorFields) return value;
   const open = (container: object): object =>
@@ -30,9 +33,11 @@ export function asPassed<Value>(value: Value): Value {
 }
 
 /**
- * For what a method or `fetch` has thrown. The platform sends a clone if it can, and otherwise only the text.
+ * Reduces an error that a method or `fetch` has thrown. The platform sends a clone if it can, and otherwise only the
+ * text.
  *
- * @param attachments is given if the error can travel in a parcel
+ * @param attachments is given if the error may contain values such as a `Response`, which travel beside its encoding
+ * (`attachments.ts`)
  */
 export function asThrown(error: unknown, attachments?: Attachments): unknown {
   // The errors of `ctx.abort()` and of maintenance stay unchanged, because the library must recognize them later.

@@ -1,5 +1,5 @@
 /**
- * Brings the values that a constructor has put past the log, as it could in 0.2.0, to all nodes.
+ * Replicates the values that a constructor has stored without the log, as it could in 0.2.0.
  *
  * In 0.2.0, `ctx.storage.put` in a constructor wrote to the node's own key-value storage, and was not replicated. Later
  * releases keep such values in a replicated table, where the class would no longer find the old ones. So each node
@@ -30,7 +30,8 @@ interface Owner {
 }
 
 /**
- * Call it when a node starts. The values of a snapshot take precedence over those that it had before.
+ * Copies the node's old values into `earlierValuesTable`. Call it when a node starts. Values that a snapshot has
+ * brought take precedence over those that the node had before.
  *
  * @param sql is not recorded
  */
@@ -53,21 +54,32 @@ export function hasEarlierValues(sql: Sql): boolean {
   return hasTable(sql, earlierValuesTable) && readMark(sql, mark) === undefined;
 }
 
-/** Returns them once in the life of an object. @param sql is recorded */
+/**
+ * Returns the old values once in the life of an object, and an empty list afterwards.
+ *
+ * @param sql is recorded
+ */
 export function takeEarlierValues(sql: Sql): readonly { readonly key: string; readonly value: ArrayBuffer }[] {
   if (!hasEarlierValues(sql)) return [];
   writeMark(sql, mark, 1);
   return sql.exec<{ key: string; value: ArrayBuffer }>(`SELECT key, value FROM ${earlierValuesTable}`).toArray();
 }
 
-/** Only a migration can drop a table. @param sql is recorded */
+/**
+ * Drops `earlierValuesTable`. Call it in a migration, because only a migration can drop a table.
+ *
+ * @param sql is recorded
+ */
 export function dropEarlierValues(sql: Sql): void {
   if (!hasTable(sql, earlierValuesTable)) return;
   sql.exec(`DROP TABLE IF EXISTS ${earlierValuesTable}`);
   writeMark(sql, mark, 1);
 }
 
-/** It reads all, because an unfinished list would keep SQLite from dropping any table. */
+/**
+ * Returns the old values of this node, encoded. It reads them all at once, because an unfinished listing would keep
+ * SQLite from dropping any table.
+ */
 function ownRows(object: Owner): readonly (readonly [string, Uint8Array])[] {
   return [...(object.earlierValues?.() ?? [])].flatMap(([key, value]) => {
     try {

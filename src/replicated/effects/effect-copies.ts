@@ -24,23 +24,27 @@ const firstId = 2 ** 52;
  */
 const prefix = "#effect ";
 /**
- * How far a copy is backdated. After a rollback, 0.6.0 makes the effects itself, and takes their copies for schedules
- * of a missing method. It keeps such a schedule until it is an hour late. Another upgrade in that hour would turn the
- * copy into an effect again, and so repeat it. So a copy is an hour late from the start.
+ * How far a copy is backdated. If the deployment is rolled back to 0.6.0, that release makes the effects itself, and
+ * treats their copies as schedules of a missing method. It keeps such a schedule until it is an hour late. Another
+ * upgrade in that hour would turn the copy into an effect again, and so repeat it. So a copy is an hour late from the
+ * start.
  */
 const backdatedMs = 3_600_000;
 const maxBytesPerCommand = 32_000_000;
 const uncopied = `replicated_effects WHERE ${firstId} + number NOT IN (SELECT id FROM replicated_schedules)`;
-/** The number that stands for this object in its copies. */
+/** The name of the mark (a named number in a replicated table) that stores this object's origin. */
 const originMark = "effects origin";
-/** The number of the last effect of an origin that this object has had. Effects are copied and taken in the order of their numbers. */
+/**
+ * Returns the name of the mark that stores the number of the last effect that this object has had from an origin. One
+ * number is enough, because effects are copied and taken over in the order of their numbers.
+ */
 const lastMark = (origin: number): string => `effects of ${origin}`;
 
 export interface EffectCopy {
   readonly scheduleId: number;
   /** Missing in a copy by 0.7.0. */
   readonly origin: number | undefined;
-  /** In the object that has made the copy. */
+  /** The effect's number in the object that has made the copy. */
   readonly number: number;
   readonly target: string;
   readonly id: string;

@@ -27,11 +27,14 @@ type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
 const timeoutMs = 30_000;
 const maxAnswerBytes = 1_000_000;
-/** So much of a response is read at once. For more, the try first reserves a share of the isolate's memory. */
+/**
+ * The bytes of a response that are read without a reservation. To read more, the try first reserves a share of the
+ * isolate's memory.
+ */
 const freeAnswerBytes = 64 * 1024;
 /**
- * The status 409 is retried only for this many tries. It may mean that an earlier try is still running at the server,
- * but the pauses between these tries add up to the timeout of that one.
+ * The status 409 is retried only for this many tries. It may mean that an earlier try is still running at the server.
+ * But the pauses between this many tries add up to the timeout of a try, so the earlier one has ended by then.
  */
 const triesInConflict = 5;
 /**
@@ -53,7 +56,8 @@ export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
 /** The effect has happened, so an answer that can't be kept must not lead to another try. */
 function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | "value"> {
   try {
-    // A list of arguments and a result will be around it, and perhaps an error.
+    // The value will later be nested in a result and a list of arguments, and perhaps in an error. Those levels count
+    // toward the limit on depth.
     return { kind, value: encodeUpTo(value, "The answer contains", maxAnswerBytes, tooLong, kind === "threw" ? 3 : 2) };
   } catch (error) {
     return { kind: "threw", value: encodeValue(error, "") };
@@ -75,7 +79,7 @@ async function request(effect: FetchEffect, id: string, tries: number, env: obje
   );
   if (missingSecret !== undefined) return impossible(`the deployment has no secret ${missingSecret}`);
   const init = initOf(effect, id, env);
-  // The error would show the secret.
+  // The platform's own error is not passed on, because it could show the value of a secret header.
   if (init === null) return impossible("the request has an invalid method, header or body");
   return await withTimeout(timeoutMs, async (signal) =>
     readOutcome(await fetch(effect.fetch, { ...init, signal }), tries),

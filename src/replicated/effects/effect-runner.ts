@@ -22,8 +22,8 @@ export interface EffectHost {
   /** Tries the effect once, and then calls `done`. */
   make(effect: DueEffect, done: (attempt: Attempt) => void): unknown;
   /**
-   * Replicates what came of tries, and then calls `done`. It takes as long as that needs, and gives up only when this node leads
-   * no more: then the next leader makes the effects again.
+   * Replicates the outcomes of these tries, and then calls `done`. It has no timeout, and gives up only when this node
+   * no longer leads. The next leader then makes the effects again.
    */
   report(attempts: readonly Attempt[], done: (isStored: boolean) => void): unknown;
 }
@@ -31,15 +31,18 @@ export interface EffectHost {
 /** One command reports at most this many results, and about this many bytes. */
 const maxReports = 20;
 const maxReportedBytes = 1_200_000;
-/** While so many results wait for the log, no further effects begin. */
+/** No further effect begins while this many results, or this many bytes of them, have not been reported. */
 const maxUnreported = 100;
 const maxUnreportedBytes = 8_000_000;
 /**
- * The most memory that one effect is counted as. If it measures more, it refers to the same objects several times, and
- * those exist only once.
+ * The most memory that is reserved for one copy of an effect. An effect that measures more refers to the same objects
+ * several times, and those exist only once.
  */
 const maxCountedBytes = 16_000_000;
-/** An effect is in memory as text of up to two bytes a character, and as the bytes of its request. */
+/**
+ * An effect takes this multiple of its size in memory: it exists as text of up to two bytes a character, and as the
+ * bytes of its request.
+ */
 const effectCopies = 3;
 /**
  * A share of the isolate's memory expires after twice the longest try, because the platform can end an object without
@@ -86,7 +89,10 @@ export class EffectRunner {
     }
   }
 
-  /** The next effect for a target begins when the one before has worked, and not only when the log says so. */
+  /**
+   * Begins the next effect for a target. It may begin as soon as the previous one has succeeded, before that result has
+   * committed.
+   */
   private proceed(target: string, share = isolate.memory().share("effects")): void {
     const mayBegin = this.host.leads() && !this.isFull;
     const next = mayBegin ? this.read(() => this.queue?.next(target, this.made.get(target) ?? 0)) : null;

@@ -64,12 +64,15 @@ export interface FetchAnswer {
 /** How an effect has ended, for the method that `then` names. */
 export type EffectResult<Value = unknown> =
   | { readonly id: string; readonly ok: true; readonly value: Value }
-  /** The called method threw this error, or the effect was given up: then it may have happened all the same. */
+  /**
+   * The called method threw this error, or the effect was given up. An effect that was given up may still have
+   * happened.
+   */
   | { readonly id: string; readonly ok: false; readonly error: Error; readonly givenUp: boolean };
 
 /**
- * Returns what the effect goes to. Effects with the same target happen one after the other, in their order. Throws a
- * `TypeError` that says what to do for an effect that can't be.
+ * Returns the effect's target: the host, queue, service or object that it goes to. Effects with the same target happen
+ * one after the other, in their order. For an invalid effect, throws a `TypeError` that says how to correct it.
  */
 export function targetOf(effect: Effect, hosts: readonly string[]): string {
   if ("fetch" in effect) {

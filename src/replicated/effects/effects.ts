@@ -28,9 +28,9 @@ export interface DueEffect {
   /** The same at each try. */
   readonly id: string;
   readonly effect: Effect;
-  /** When it is given up, on the clock of methods. */
+  /** When the effect is given up, on the clock that the object's methods see. */
   readonly endsMs: number;
-  /** How many tries its target has had, with this one, since it last answered. */
+  /** How many tries the target has had since it last answered, including this try. */
   readonly tries: number;
 }
 
@@ -44,7 +44,7 @@ export interface Attempt extends Pick<DueEffect, "target" | "number" | "id"> {
 
 const attemptKinds = ["returned", "threw", "failed", "impossible"] as const;
 
-/** The leader looks at effects in this part's tables. */
+/** The view of the waiting effects that the leader's `EffectRunner` reads. */
 export interface EffectQueue {
   /** The targets that are not in a pause between two tries. */
   targets(): readonly string[];
@@ -60,7 +60,7 @@ const defaultWithinMs = 3_600_000;
 const maxWithinMs = 7 * 86_400_000;
 /** The most effects that can wait for one target. So many pile up only if it does not respond. */
 const maxPerTarget = 10_000;
-/** So many targets are handled in one command of the timer. */
+/** The most targets that one timer command handles. */
 const targetsPerCommand = 20;
 /** The most targets that `targets` returns at once. */
 const targetsPerLook = 100;
@@ -84,9 +84,10 @@ export class Effects implements Part, EffectQueue {
   private readonly own = { first: Infinity, last: 0 };
 
   /**
-   * @param schedules keep a result whose method the leader does not have, or that has to wait for a move
+   * @param schedules stores a result as a scheduled call if its `then` method can't run yet, as when the leader's code
+   * does not have it, or the object's data is moving
    * @param changed called on each node after commands were applied
-   * @param givenUp reports an effect that ended without a method that learns it
+   * @param givenUp reports an effect that has failed, if it has no `then` method to receive the error
    */
   constructor(
     sql: Sql,
@@ -116,7 +117,7 @@ export class Effects implements Part, EffectQueue {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
     const encoded = encodeUpTo(effect, "The effect contains", maxEffectBytes, tooLarge);
-    // Within a call, this follows from the call's seed.
+    // Within a call, `crypto` is replaced, and derives this id from the call's random seed.
     const id = crypto.randomUUID();
     const number = command.nextNumber();
     this.refuseLongQueue(target);

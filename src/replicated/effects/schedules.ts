@@ -38,10 +38,11 @@ const firstRetryMs = 2000;
  * Each postponement costs an entry.
  */
 const putOffMs = 10_000;
-/** A method whose code or tables are missing is retried for so long, which is far longer than a deploy. */
+/** A scheduled method whose code or tables are missing is retried for this long, which is far longer than a deploy. */
 const missingMethodMs = 3_600_000;
 /**
- * For how long each page of a move pauses the schedules. It is far longer than a move takes from one page to the next.
+ * An object's data can move to or from an ordinary Durable Object, page by page. Each page pauses the schedules for
+ * this long, which is far longer than a move takes from one page to the next.
  */
 const holdMs = 600_000;
 export const holdMark = "held";

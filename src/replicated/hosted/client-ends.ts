@@ -62,7 +62,10 @@ export class ClientEnds {
     return tags.includes(lifelineTag);
   }
 
-  /** The Worker then closes its client, even if the class has only passed on the socket of another server. */
+  /**
+   * Closes a lifeline. The Worker then closes its client's socket, even if the class has only passed on the socket of
+   * another server.
+   */
   cut(lifeline: WebSocket): void {
     this.lifelines.delete(lifeline);
     unlessClosed(() => lifeline.close(...reconnect));

@@ -23,7 +23,7 @@ export interface SocketHost {
   readonly instances: Instances;
   /** The context with the real sockets. */
   readonly own: DurableObjectState;
-  /** Returns the gates of the instance to which the running code belongs. */
+  /** Returns the library's state for the instance of the class to which the running code belongs. */
   life(): Life | undefined;
   /** Starts the node if it has left memory. */
   node(): Node | undefined;
@@ -34,7 +34,10 @@ export interface SocketHost {
 
 type Handle = (object: Partial<DurableObject>, life: Life) => unknown;
 
-/** The attachment of a socket that a reset has closed. Its close event can come after a hibernation, and must run no handler. */
+/**
+ * `reset` stores this text as the attachment of each socket that it closes. The socket's close event can arrive after a
+ * hibernation, and must then run no handler.
+ */
 const forgotten = "durable-raft: forgotten";
 
 /** The sockets survive a hibernation. They are closed when the instance of the class ends for any other reason. */
@@ -76,7 +79,8 @@ export class HostedSockets {
       this.host.life()?.requireAlive();
       this.host.own.setWebSocketAutoResponse(pair);
     },
-    // The time of an event includes its commit here, and the timeout would end the node. So it is only remembered.
+    // Here the duration of an event includes its commit, and the platform's timeout would end the node. So the value is
+    // only remembered, and not passed to the platform.
     setHibernatableWebSocketEventTimeout: (timeoutMs) =>
       void (this.eventTimeoutMs = Math.trunc(timeoutMs ?? 0) || null),
     getHibernatableWebSocketEventTimeout: () => this.eventTimeoutMs,
@@ -106,7 +110,7 @@ export class HostedSockets {
     });
   }
 
-  /** Does what the restart of a plain object does, so no handler runs. */
+  /** Closes all sockets without running their handlers, as the restart of an ordinary Durable Object does. */
   reset(): void {
     for (const one of this.hosted) {
       // Code of the dropped instance can still be running.
@@ -120,7 +124,10 @@ export class HostedSockets {
     this.inbox = new SocketInbox();
   }
 
-  /** A probe starts neither the node nor the class, so an idle room costs about the same with any number of clients. */
+  /**
+   * Handles a message on any socket. A Worker's probe of this node (`SocketWatchdog`) is echoed without starting the
+   * node or the class, so an idle object costs about the same with any number of clients.
+   */
   webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> | void {
     if (this.clientEnds.lifelines.has(socket)) return unlessClosed(socket.send.bind(socket, message));
     const one = this.find(socket);

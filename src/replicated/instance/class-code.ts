@@ -15,7 +15,10 @@ import type { Access } from "./access.ts";
 import { hasAsyncMethod, isAsync, isCallable } from "./class-members.ts";
 import type { Instance } from "./instances.ts";
 
-/** A call that only needs an instance. No class can have a method of this name. */
+/**
+ * The name of an internal call that runs no method, and only makes the node construct an instance. No class can have a
+ * method of this name.
+ */
 export const startMethod = "#start";
 
 /** A class as its node sees it. */
@@ -95,7 +98,8 @@ export class ClassCode implements ClassConstructor {
     const { parts, instance } = this.access.present();
     if (parts.schedules.alarmMs === null) parts.schedules.deleteAlarm();
     const info = { retryCount, isRetry: retryCount !== 0, scheduledTime };
-    // A wrapper on the instance, such as Sentry's, is meant for the platform's event, and waits for the outside.
+    // The method is taken from the prototype. A wrapper on the instance, such as Sentry's, is meant for the platform's
+    // alarm event, and waits for the outside.
     return Reflect.apply(this.member("alarm") as () => unknown, instance.object, [info]);
   }
 
@@ -109,7 +113,10 @@ export class ClassCode implements ClassConstructor {
   }
 }
 
-/** The intervals of a constructor end with its instance, or a node would gather more with each one. */
+/**
+ * Runs `construct`, and clears the intervals that it starts when the instance ends. A node would otherwise gather more
+ * of them with each instance.
+ */
 function withTimersOf(instance: Instance, construct: () => object): object {
   const [loan, start] = [new Loan(), setInterval];
   loan.lend(globalThis, "setInterval", (...args: Parameters<typeof setInterval>) => {

@@ -24,7 +24,7 @@ export interface StorageScope extends Pick<
   };
 }
 
-/** Null stands for the alarm. */
+/** The keys that an operation reads or writes. Null stands for the alarm. */
 type Keys = readonly (string | null)[];
 type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 
@@ -113,7 +113,7 @@ export function classStorage(
     },
     deleteAlarm: () => promise(writingAlarm(null)?.parts.schedules.deleteAlarm()),
   };
-  // The platform's types let the caller choose those of the values.
+  // The cast is needed because the platform's types let the caller choose the types of the values.
   return storage as unknown as GuardedStorage;
 }
 

@@ -32,7 +32,7 @@ export type RunCode = (code: Code, instance: Instance, setup?: ConstructorSql) =
 export interface Constructed {
   readonly instance: Instance;
   readonly deferred: DeferredCall[];
-  /** Whether it has written or called anything, or would have. */
+  /** Whether the constructor has written or called anything, or would have if its writes had not been skipped. */
   readonly hasEffects: boolean;
 }
 
@@ -105,7 +105,8 @@ export class Construction {
     try {
       yield* attempt(this.run({ ...this.code.construct, isAsync: true }, instance, setup));
     } catch (error) {
-      // In 0.3.0 a constructor did not have to catch this.
+      // In 0.3.0 a constructor did not have to catch the error for a duplicate column, so it runs again in the lenient
+      // mode.
       if (isLenient || !isDuplicateColumn(error)) throw error;
       return yield* this.forMigration(true);
     }

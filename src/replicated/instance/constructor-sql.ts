@@ -22,7 +22,10 @@ export const noRows = "SELECT 1 WHERE 0";
 export interface ConstructorMode {
   /** Whether each write is undone at once, so that reads find the stored rows. */
   readonly skipsWrites: boolean;
-  /** Whether statements succeed that can run only once, as they did in 0.3.0. */
+  /**
+   * Whether statements that can run only once, such as adding a column, count as successful when they run again, as
+   * they did in 0.3.0.
+   */
   readonly isLenient: boolean;
 }
 
@@ -30,7 +33,7 @@ export class ConstructorSql {
   readonly mode: ConstructorMode;
   /** How many skipped writes would have changed something. */
   skipped = 0;
-  /** Whether a skipped write has violated a constraint, as a first row does that is inserted again. */
+  /** Whether a skipped write has violated a constraint, as when the constructor inserts its initial rows again. */
   hasClashed = false;
   readonly updates = new Updates();
   private readonly host: SqlHost;
@@ -40,7 +43,11 @@ export class ConstructorSql {
     this.mode = mode;
   }
 
-  /** @param sql that of the call */
+  /**
+   * Returns the filtered SQL for the constructor.
+   *
+   * @param sql the SQL of the present call
+   */
   over(sql: Sql): Sql {
     return statementwise((statement, values) => {
       if (statement.kind === "define" && this.isSkipped(statement)) return sql.exec(noRows);
@@ -87,7 +94,10 @@ export class ConstructorSql {
   }
 }
 
-/** The bindings and the rows of a text are those of its last statement. */
+/**
+ * Returns an `Sql` that splits each text into statements, and passes them to `run` one at a time. The bound values go
+ * to the last statement, whose rows are the result.
+ */
 export function statementwise(run: (statement: Statement, values: readonly Value[]) => SqlCursor<SqlRow>): Sql {
   return {
     exec: <Row extends SqlRow>(text: string, ...values: Value[]) =>

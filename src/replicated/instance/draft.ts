@@ -21,7 +21,7 @@ import { noRows, statementwise } from "./constructor-sql.ts";
 const maxLoadedBytes = 128 * 1024 * 1024;
 const beforeHooks =
   "A constructor runs before onCreate() and onMigrate(). Load their tables in ctx.blockConcurrencyWhile().";
-/** No rollback undoes these pragmas. */
+/** Matches the pragmas that change the connection, which no rollback undoes. */
 const changesConnection = /\boptimize\b|(?:foreign_keys|legacy_alter_table)\W*[=(]/i;
 
 class Undo extends Error {}
@@ -55,7 +55,10 @@ export class Draft implements StorageScope {
     this.promised = promised;
   }
 
-  /** No transaction can last until the constructor returns. So writes wait, and run before each statement that has a result. */
+  /**
+   * No transaction can stay open until the constructor returns. So writes are only remembered. Before each statement
+   * that has a result they all run again, in a transaction that is then undone.
+   */
   private run({ kind, text, tokens }: Statement, values: readonly Value[]): SqlCursor<SqlRow> {
     const exec = (): SqlStorageCursor<SqlRow> => this.storage.sql.exec(text, ...values);
     const isQuery = kind === "read" || (kind === "pragma" && !changesConnection.test(text));

@@ -1,5 +1,5 @@
 /**
- * Takes from the `ctx` of a replicated object every way past the log.
+ * Keeps a replicated class from bypassing the log through its `ctx`.
  *
  * A user's class and its Raft node are the same Durable Object, and get the same `ctx`. A write through the real
  * `ctx.storage` would change one node only. So `ClassHost` calls `guardContext` before the class's constructor runs. It
@@ -97,7 +97,10 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage, h
   });
 }
 
-/** Lets the methods of an object of the platform call those of `guarded`. Returns an object that has its original members. */
+/**
+ * Replaces the methods of the platform's object `real` with ones that call those of `guarded`. Returns an object with
+ * the original members of `real`.
+ */
 function divert(real: object, guarded: object, applies = (): boolean => true): object {
   const original = {};
   const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(real) as object);
@@ -115,7 +118,10 @@ function divert(real: object, guarded: object, applies = (): boolean => true): o
   return original;
 }
 
-/** Sentry derives a context from the platform's. Its storage would trace the node's statements, with timers that a call refuses. */
+/**
+ * Returns the platform's own context, if `ctx` is derived from it. Sentry derives such a context, whose storage would
+ * trace the node's statements, with timers that are refused during a replicated call.
+ */
 export function ofPlatform(ctx: DurableObjectState): DurableObjectState {
   const base = Object.getPrototypeOf(ctx) as DurableObjectState | null;
   return base === null || Object.hasOwn(base, "constructor") ? ctx : ofPlatform(base);

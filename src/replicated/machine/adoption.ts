@@ -17,7 +17,11 @@ import { valuesTable } from "../tables/stored-values.ts";
 import type { MoveCheck } from "../transfer/move-marks.ts";
 import type { Adoption } from "../transfer/table-import.ts";
 
-/** @param sql that of the call */
+/**
+ * Returns the functions by which a restore and a move replace this object's definitions.
+ *
+ * @param sql the SQL of the present call
+ */
 export function adoption(host: MethodsHost, sql: ClassSql): Adoption {
   const replace = (schema: readonly SchemaEntry[], isReplaced?: (name: string) => boolean): void => {
     sql.hasDefined = true;
@@ -45,7 +49,10 @@ export function adoption(host: MethodsHost, sql: ClassSql): Adoption {
   };
 }
 
-/** A program that calls `moveTables` sends no identity, and sets the alarm of a `Replicated` class itself. */
+/**
+ * Takes over the alarm of the source of a move. It is skipped if a program copies the tables of a `Replicated` class
+ * with `moveTables`, because that program sets the alarm itself. Such a move is recognized by its missing `identity`.
+ */
 export function adoptAlarm({ object, parts }: MethodsHost, { step, alarmMs, identity }: MoveCheck, clock: Clock): void {
   if (step === 0 || (object.isWrapped !== true && identity === undefined)) return;
   if (typeof alarmMs === "number") parts.schedules.setAlarm(alarmMs, clock);

@@ -21,7 +21,7 @@ import type { WatchedSchema } from "../tables/watched-schema.ts";
 /** All objects of a class have the same shapes, and each takes some kilobytes. So the isolate shares them. */
 const knownShapes = new BoundedMap<string, Shape>(1000);
 
-/** Valid until a definition changes. */
+/** An instance of this class is valid until the definition of a table, an index, a view or a trigger changes. */
 export class ClassDigests {
   private readonly sql: Sql;
   /**
@@ -47,7 +47,7 @@ export class ClassDigests {
     this.definitions = JSON.stringify([versionOf(this.shapes), names]);
   }
 
-  /** @param partTables those that have rows */
+  /** @param partTables the tables of the parts that have rows */
   of(from: string, work: number, partTables: readonly string[]): DigestPart {
     const shapes = [...this.shapes, ...readShapes(this.sql, partTables)];
     const sorted = shapes.toSorted((one, other) => (one.table < other.table ? -1 : 1));
@@ -68,7 +68,9 @@ function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): r
     .flatMap((name) => {
       const own = tables.find((table) => table.name === name);
       if (own === undefined) return readShapes(sql, [name]);
-      // The migration that takes over leftovers makes the rowids equal, and waits for this comparison.
+      // "Leftovers" are tables that a constructor has created without the log under 0.2.0. The migration that takes
+      // them over makes their rowids equal, but first waits for this comparison. So until then, rowids are left out if
+      // possible.
       const byKey = hasLeftovers ? readExactShape(sql, name, undefined) : undefined;
       return byKey ?? readExactShape(sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
     })

@@ -15,13 +15,13 @@ import type { ClassState } from "./class-state.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { MustAwait, type Steps, undone } from "../base/steps.ts";
 
-/** After so long, a constructor that has failed runs again for the same rows. */
+/** If the constructor has failed and the rows have not changed, it is tried again after this time. */
 const retryMs = 1000;
 
 interface ReadsHost extends MethodsHost {
   readonly methods: Methods;
   readonly state: ClassState;
-  /** Makes the calls of bindings that a read has left. */
+  /** Sends the calls to bindings that a read has made, which were delayed while it ran. */
   readonly makeCalls: () => void;
   /** Called when a constructor that awaits has ended. */
   readonly constructed: () => void;
@@ -71,7 +71,10 @@ export class ClassReads {
     }
   }
 
-  /** Returns the state of a connection. */
+  /**
+   * Runs a read method and returns its result as JSON. This is the state that a client receives over a connection from
+   * `connect()`.
+   */
   json(method: string): string {
     const { object, state } = this.host;
     if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);

@@ -39,7 +39,10 @@ import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
-/** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
+/**
+ * If not all members are ready for a migration yet, the leader tries it again after this pause, which doubles each
+ * time.
+ */
 const firstPauseMs = 1000;
 const maxPauseMs = 60_000;
 /**
@@ -69,7 +72,7 @@ export class ClassState {
   nextLookMs = 0;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
-  /** Whether nodes of 0.2.0 were members when that failed. It is tried again without them. */
+  /** Whether nodes of 0.2.0 were members when the migration failed. It is tried again once no such node is left. */
   private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
   /**

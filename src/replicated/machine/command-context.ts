@@ -42,9 +42,9 @@ const maxNumbersBefore = 5535;
  */
 const maxWaitingMs = 60_000;
 
-/** The object's methods. */
+/** What a `Context` needs in order to run the object's methods. */
 export interface ContextHost {
-  /** The database, whose writes through this handle enter the command's record. */
+  /** A handle of the database whose writes enter the command's record in the log. */
   readonly sql: Sql;
   /** About how many bytes the command has in the log so far. */
   changedBytes(): number;
@@ -56,7 +56,7 @@ export interface ContextHost {
   waits(): number;
   /** How many runs have failed because their writes did not fit. */
   spaceRefusals(): number;
-  /** Drops what the method returns. */
+  /** Runs a method of the class, and discards its return value. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
 }
@@ -111,7 +111,7 @@ export class Context implements CommandContext {
     }
     const { index } = this.next;
     if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;
-    // The index skips the numbers that lost nodes have handed out.
+    // Adding the index skips the numbers that the nodes lost in a forced recovery have handed out.
     const number = Math.max(firstCounted + index, (readMark(this.host.sql, "number") ?? 0) + 1);
     writeMark(this.host.sql, "number", number);
     return number;

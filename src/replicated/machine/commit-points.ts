@@ -62,7 +62,10 @@ export class CommitPoints {
     this.sql.pragmas.isUncommitted = true;
   }
 
-  /** Returns the function that ends the transaction. No part of it is kept without the rest. */
+  /**
+   * Begins a transaction of the class, and returns the function that ends it. No point is noted in between, so an abort
+   * keeps all of the transaction or none of it.
+   */
   beginTransaction(): () => void {
     this.transactions += 1;
     this.wrote();

@@ -51,7 +51,8 @@ export function eraseRows({ sql, capture, recorder, runner, parts, partTables }:
 function emptying(table: WatchedTable, hasForeignKeys: boolean): readonly Change[] {
   const [name, allow] = [quoted(table.name), `UPDATE ${modeTable} SET deleting = ${table.number}`];
   const statements = [...(hasForeignKeys ? [allow] : []), `DELETE FROM ${name}`];
-  // The guard lets a table that refers to itself lose only one row. This trigger follows the actions of that row, and allows the next.
+  // The library's guard allows one deleted row at a time in a table that refers to itself. This trigger runs after the
+  // foreign key actions of that row, and allows the next row.
   if (refersToItself(table)) {
     statements.unshift(`CREATE TRIGGER raft_watch_next AFTER DELETE ON ${name} BEGIN ${allow}; END`);
     statements.push("DROP TRIGGER raft_watch_next");
@@ -67,7 +68,10 @@ export function keepRedefinedTables({ sql, recorder, parts }: MethodsHost): void
   if ([...parts.values.list({ limit: 1 })].length > 0) deleteMarks(recorder.watch(sql), erasedMark);
 }
 
-/** Call it in a migration. Returns false if the tables stay, because rows were written after `deleteAll`. */
+/**
+ * The second step, which must run in a migration. Returns false if the tables stay, because rows were written after
+ * `deleteAll`.
+ */
 export function dropErasedTables(host: MethodsHost): boolean {
   const names = host.capture.watch().tables.map(({ name }) => name);
   if (names.some((name) => host.sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0)) return false;
@@ -78,7 +82,12 @@ export function dropErasedTables(host: MethodsHost): boolean {
   return true;
 }
 
-/** A wrapped class can change definitions in any call, so it needs no second step. @param sql that of the call */
+/**
+ * Runs `deleteAll` for a class from `replicate()`. Such a class can drop tables in any call, so it needs no second
+ * step.
+ *
+ * @param sql the SQL of the present call
+ */
 export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
   if (host.capture.watch().entries.length > 0) {
     sql.cursors.close();
@@ -88,7 +97,8 @@ export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
   host.parts.values.changed();
   host.recorder.watch(host.sql).exec(valueStatements.removeAll);
   sql.pragmas.reset();
-  // The deletion is among the recorded changes, so the flags of the other nodes do not matter.
+  // The compatibility flags decide whether `deleteAll` deletes the alarm. That deletion is among the recorded changes,
+  // so the flags of the other nodes do not matter.
   if (deleteAllDeletesAlarm) host.parts.schedules.deleteAlarm();
 }
 
@@ -112,7 +122,10 @@ export function dropTables({ sql, capture, runner }: MethodsHost, isChosen = (_n
   );
 }
 
-/** Returns the function that stores the values and the alarm again. They were set after `deleteAll`, so no setup may replace them. */
+/**
+ * Reads the stored values and the alarm, and returns a function that stores them again. They were set after
+ * `deleteAll`, so the code that creates the tables again must not replace them.
+ */
 export function keepLaterWrites({ parts: { values, schedules }, object }: MethodsHost, clock: Clock): () => void {
   const [entries, { alarmMs }] = [[...values.list({})], schedules];
   return () => {

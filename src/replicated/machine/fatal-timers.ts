@@ -1,5 +1,5 @@
 /**
- * Pauses the timers or effects of a node that a method without a caller has ended, as by exceeding the platform's
+ * Pauses a node's timers or effects after a method that they ran has crashed the node, as by exceeding the platform's
  * memory or time.
  *
  * Suppose that a scheduled method runs out of memory. The platform resets the leader, the schedule is still due, and
@@ -48,7 +48,7 @@ export class FatalTimers {
   private watched: number | null = null;
   private ends: Map<number, number> | null = null;
 
-  /** @param sql is not recorded */
+  /** @param sql a handle whose writes do not enter the log */
   constructor(sql: Sql) {
     this.sql = sql;
   }
@@ -109,7 +109,10 @@ export class FatalTimers {
     this.sql.exec(`DELETE FROM ${table} WHERE id = ?`, id);
   }
 
-  /** The ends of the pauses that earlier instances have left. */
+  /**
+   * The cluster times at which the pauses end, by the ids of their rows. They were stored before this node last
+   * started.
+   */
   private get pauses(): Map<number, number> {
     this.ends ??= new Map(this.readPauses().map(({ id, end_ms: endMs }) => [id, endMs]));
     return this.ends;

@@ -23,7 +23,7 @@ const maxPieceBytes = 1_700_000;
 export type LogRecord =
   | WholeRecord
   | Piece
-  /** The tables can't have a newer version yet. */
+  /** Takes the place of a migration if the tables can't get a newer version yet. */
   | { readonly kind: "noMigration" };
 
 export type WholeRecord = CommandRecord | MigrationRecord;
@@ -101,11 +101,11 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   const isEarlier = version === earlierVersion;
-  // A node skips a malformed record, but would lose a write with this one.
+  // A node skips a malformed record. Skipping a record of a later format would lose a write, so that is another error.
   if (version > formatVersion) throw new Error(laterFormat(`a record of version ${version}`));
   if (version !== formatVersion && !isEarlier) throw new MalformedError("unknown version");
   const kind = reader.choice(kinds);
-  // The leader makes the migration again.
+  // A migration in the earlier format is ignored, and the leader runs it again.
   if (kind === "noMigration" || (kind === "migration" && isEarlier)) return { kind: "noMigration" };
   if (kind === "migration") return { kind, version: reader.u8(), changes: readChanges(reader) };
   if (kind === "piece") {

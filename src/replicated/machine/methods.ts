@@ -86,7 +86,9 @@ export class Methods {
    * command may fail to commit. The caller removes them from this list, and makes them after the commit.
    */
   readonly deferred: DeferredCall[] = [];
-  /** How often code has run that may write, has waited for the outside, and has called `deleteAll`. */
+  /**
+   * Counts the runs of code that may write, the runs that have waited for the outside, and the calls of `deleteAll`.
+   */
   readonly counts = { runs: 0, waits: 0, erasures: 0 };
   /**
    * Keeps the methods of other objects in this isolate from starting. The caller releases it once the record is

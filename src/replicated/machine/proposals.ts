@@ -17,8 +17,8 @@ import type { Journal } from "./journal.ts";
 
 export class Proposals {
   /**
-   * The proposed commands that call bindings, by the index of their last entry. While a member may run 0.2.0, it has
-   * all proposed commands.
+   * The proposed commands that call bindings, by the index of their last entry. While a member may run 0.2.0, the map
+   * has all proposed commands.
    */
   private readonly proposed = new Map<number, Prepared>();
   /** The entries that this node has prepared and not applied yet, by their index. */
@@ -43,7 +43,11 @@ export class Proposals {
     return this.proposed.has(index);
   }
 
-  /** Takes a batch in place of the one before. @param firstIndex that of its first entry */
+  /**
+   * Replaces the previous batch with a newly prepared one.
+   *
+   * @param firstIndex the log index of the batch's first entry
+   */
   replace(batch: readonly Prepared[], firstIndex: number, isInDeploy: boolean): void {
     let index = firstIndex - 1;
     this.proposed.clear();
@@ -79,13 +83,13 @@ export class Proposals {
     this.release([...own.deferred]);
   }
 
-  /** Makes the calls of the applied entries, and then these. */
+  /** Makes the waiting calls of the applied entries, and then the given calls. */
   release(calls: DeferredCall[]): void {
     this.make(this.due);
     this.make(calls);
   }
 
-  /** Makes these calls alone, and empties their list. */
+  /** Makes only the given calls, and empties their list. */
   make(calls: DeferredCall[]): void {
     const errors = new Map<string, unknown>();
     for (const call of calls.splice(0)) {

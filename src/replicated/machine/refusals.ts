@@ -15,7 +15,10 @@ import { alarmMethod } from "../effects/schedules.ts";
 /** This table is not replicated, so each node has its own last refusal. */
 const table = "raft_watch_refusal";
 const shownMs = 7 * 86_400_000;
-/** A refusal in each call must not cost a row each time. */
+/**
+ * The same refusal is not stored again within this time, because one that occurs in each call would write a row each
+ * time.
+ */
 const repeatMs = 60_000;
 const maxReasonLength = 1000;
 
@@ -27,7 +30,7 @@ export class Refusals {
   private row: Row | undefined;
   private isStored = true;
 
-  /** @param sql is not recorded */
+  /** @param sql a handle whose writes do not enter the log */
   constructor(sql: Sql, object: ReplicatedClass) {
     this.sql = sql;
     this.object = object;
@@ -41,7 +44,11 @@ export class Refusals {
     return Date.now() - atMs < shownMs ? { method, reason, atMs } : undefined;
   }
 
-  /** Returns false for a repetition. @param name empty for code outside of a call */
+  /**
+   * Remembers a refusal. Returns false if it repeats the last one within `repeatMs`.
+   *
+   * @param name the method's name, or empty for code outside of a call
+   */
   add(name: string, text: string, failsCall = this.object.isStrict): boolean {
     const [method, reason] = [name === alarmMethod ? "alarm" : name, text.slice(0, maxReasonLength)];
     const { row } = this;
@@ -65,7 +72,7 @@ export class Refusals {
     throw new Error(`${where} was refused earlier, which fails this call under RAFT_STRICT. ${row.reason}`);
   }
 
-  /** Call it outside of a transaction that is undone. */
+  /** Writes the last refusal to the table. Do not call it within a transaction that will be undone. */
   store(): void {
     const { row, sql } = this;
     if (this.isStored || row === undefined || !hasTable(sql, "replicated_state")) return;

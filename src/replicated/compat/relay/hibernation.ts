@@ -87,7 +87,11 @@ export class Hibernation {
     setHibernatableWebSocketEventTimeout: () => undefined,
   } satisfies Partial<DurableObjectState>;
 
-  /** The code of `socketMethod`. As in a plain object, an error of a handler is logged, and its writes and the socket stay. */
+  /**
+   * Passes an event of a socket to the class's handler, such as `webSocketMessage`. It runs for the internal call
+   * `socketMethod`. As in an ordinary Durable Object, an error of the handler is logged, its writes are kept, and the
+   * socket stays open.
+   */
   readonly handler: Code = {
     isAsync: true,
     run: async (id, event) => {
@@ -100,7 +104,10 @@ export class Hibernation {
     },
   };
 
-  /** Call it when `fetch` has returned a WebSocket. */
+  /**
+   * Returns the ticket with which the caller opens the real socket. Call it when the class's `fetch` has returned a
+   * WebSocket.
+   */
   ticket(): Ticket {
     const id = this.sockets.newest;
     if (id !== undefined) return { id, after: this.host.access.present().parts.messages.last };
@@ -110,7 +117,10 @@ export class Hibernation {
     );
   }
 
-  /** Called at the end of each run. What a constructor has done without a command waits for the next one. */
+  /**
+   * Stores what the class's code has done with its sockets, at the end of each run of that code. A constructor can run
+   * outside a command, and its changes then wait for the next command.
+   */
   store({ instance, command }: Scope): void {
     if (command !== undefined) this.instances.get(instance)?.store(command);
   }

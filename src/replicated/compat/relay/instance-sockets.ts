@@ -25,7 +25,9 @@ interface Accepted {
   readonly socket: WebSocket;
   readonly tags: readonly string[];
   readyState: number;
-  /** Whether its last event has come. It stays listed until that call ends. */
+  /**
+   * Whether the socket's close or error event has arrived. The socket stays listed until the call for that event ends.
+   */
   hasEnded?: boolean;
   isListedAfterClose?: boolean;
   stored?: SocketState;
@@ -34,7 +36,10 @@ interface Accepted {
 export interface SocketCalls {
   /** Throws an error outside of a call. */
   require(what: string): void;
-  /** If the present code has outlasted a successful call, gives the event a call of its own and returns true. */
+  /**
+   * If the running code belongs to a call that has already succeeded, queues the event as a separate call and returns
+   * true.
+   */
   postIfLate(id: string, event: SocketEvent): boolean;
 }
 
@@ -45,7 +50,10 @@ export class InstanceSockets {
   newest: string | undefined;
   private readonly rows: SocketRows;
   private readonly calls: SocketCalls;
-  /** The sockets that the instance has met. Once it `hasListed` them, these are all, with the oldest first. */
+  /**
+   * The sockets that the instance has accepted, listed or handled. Once `hasListed` is set, the map has all sockets,
+   * the oldest first.
+   */
   private byId = new Map<string, Accepted>();
   private hasListed = false;
   private readonly tags = new WeakMap<WebSocket, readonly string[]>();
@@ -67,7 +75,8 @@ export class InstanceSockets {
     if (tags.length > maxTags || tags.some(({ length }) => length > maxTagLength)) {
       throw new Error(`A WebSocket can have at most ${maxTags} tags of ${maxTagLength} characters.`);
     }
-    // No node has such a name, and the ids sort by age.
+    // Until a node claims the socket, its row has this id in place of a node's (`SocketRows`). The slash keeps the two
+    // apart. The ids sort by age.
     this.newest = `/${command.nextNumber().toString(36).padStart(11, "0")}`;
     this.add({ id: this.newest, socket, tags: [...new Set(tags.map(String))], readyState: open });
   }

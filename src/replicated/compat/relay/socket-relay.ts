@@ -35,7 +35,7 @@ export interface RelayHost {
   /** Replicates the commands in their order. Returns false for each that may not have taken effect. Never throws. */
   propose(commands: readonly Uint8Array[]): Promise<readonly boolean[]>;
   respondAutomatically(pair: readonly [request: string, response: string] | null): void;
-  /** Whether this node leads, and takes the other one for lost. */
+  /** Whether this node leads, and considers the peer lost. */
   hasLost(peer: string): boolean;
   failed(error: unknown): void;
 }
@@ -95,7 +95,7 @@ export class SocketRelay {
     this.host = host;
   }
 
-  /** A node gets another machine with a snapshot. */
+  /** Connects the relay to the tables of a state machine. It is called again when a snapshot replaces that machine. */
   attach(rows: SocketRows, results: KeptResults): void {
     this.tables = { rows, results };
     [this.mayDiffer, this.hasResumed] = [true, false];
@@ -114,7 +114,7 @@ export class SocketRelay {
       return this.hasResumed ? rows.idsAt(node).filter((id) => !this.clients.has(id) && !this.leaving.has(id)) : [];
     });
     rows.forget(lost, command);
-    // A command can be undone and run again, so only a check without a finding counts.
+    // A command can be undone and run again, so the check is remembered only if it has found no lost socket.
     if (lost.length > 0 || !this.hasResumed) return;
     this.checked = { untilMs: command.clusterMs + checkEveryMs, peers: nodes.filter((node) => node !== host.node) };
   }

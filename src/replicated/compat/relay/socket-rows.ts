@@ -25,7 +25,10 @@ export type SocketEvent =
 
 /** Bytes are in base64. */
 export type Payload = { readonly text: string } | { readonly bytes: string } | { readonly close: Ending };
-/** A broadcast has its payload once. Each row of `Messages` is a list of these. */
+/**
+ * A payload with the ids of the sockets that receive it, so that a broadcast stores its payload only once. Each row of
+ * `Messages` is a list of deliveries.
+ */
 export type Delivery = readonly [payload: Payload, to: string[]];
 
 export interface SocketState {
@@ -48,8 +51,8 @@ const maxRowLength = 256 * 1024;
 const sockets = "replicated_presence WHERE topic = 'socket'";
 
 /**
- * Uses the tables of `PresentConnections`, which a wrapped class does not need. Until a node claims a socket, the
- * column `node` has the socket's own id.
+ * The sockets are stored in the tables of `PresentConnections`, a feature that a wrapped class does not use. Until a
+ * node claims a socket, the column `node` has the socket's own id.
  */
 export class SocketRows implements Part {
   readonly messages: Messages;
