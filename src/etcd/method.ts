@@ -77,7 +77,10 @@ async function* readAll<Request extends AnyMessageType>(
   for await (const request of requests) yield readMessage(type, request);
 }
 
-/** On these streams an invalid message is an error of the server, as in etcd's gateway. */
+/**
+ * Like `readAll`, for a stream with any number of requests. On such a stream, etcd's gateway reports an invalid message
+ * with the status `unknown` instead of `invalidArgument`, and so does this function.
+ */
 async function* readMany<Request extends AnyMessageType>(
   type: Request,
   requests: AsyncIterable<unknown>,

@@ -98,14 +98,17 @@ export const rolesOfMethods: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...["add", "delete", "grant", "revoke"].map((action) => [`auth/role/${action}`, "admin"] as const),
 ]);
 
-/** Methods whose calls are logged with their author. Changes of users and roles have lines of their own. */
+/** The methods whose calls `routes.ts` logs with their author. Changes of users and roles are logged separately. */
 export const administeringMethods: ReadonlySet<string> = new Set([
   ...[...methods.keys()].filter((path) => path.startsWith("cluster/") && path !== "cluster/member/list"),
   ...["snapshot", "transfer-leadership"].map((action) => `maintenance/${action}`),
   "kv/compaction",
 ]);
 
-/** Methods with another response for callers without a token. Clients call them before they authenticate. */
+/**
+ * The handlers that replace those of `methods` for a caller without a token. Clients call these methods before they
+ * authenticate.
+ */
 export const unauthenticatedMethods: ReadonlyMap<string, Method> = new Map<string, Method>([
   ["cluster/member/list", unary(messages.memberListRequest, messages.membersResponse, cluster.listUnauthenticated)],
 ]);

@@ -87,8 +87,8 @@ export function readTxn(request: TxnRequest): TxnOperation {
 }
 
 /**
- * The limits that remain for a transaction. A nested one may use the operations that the longest list of the outer one
- * leaves.
+ * The limits that remain for a transaction. A nested transaction may have as many operations as the outer one, minus
+ * the length of the outer one's longest list (`compare`, `success` or `failure`).
  */
 interface Budget {
   readonly operations: number;

@@ -27,7 +27,10 @@ export const maxDocumentBytes = (2 * 1024 + 128) * 1024;
  * then an operation or a comparison.
  */
 const messageBytes = 640;
-/** The count of objects stops here. A request with more is refused as invalid before it waits for anything. */
+/**
+ * The memory estimate counts at most this many JSON objects. A request with more is refused as invalid before it waits
+ * for anything.
+ */
 const maxCountedMessages = 16_384;
 
 function builtBytesOf(text: string): number {
@@ -40,8 +43,8 @@ export async function readDocument(request: Request): Promise<unknown> {
 }
 
 /**
- * The same for a method that takes one request and streams its responses. The body is read and parsed before the stream
- * begins.
+ * Reads the single document of a method that takes one request and streams its responses. The body is read and parsed
+ * before the stream begins.
  */
 export async function readOnlyDocument(request: Request): Promise<AsyncIterable<unknown>> {
   const text = await textOf(request);
@@ -118,7 +121,8 @@ class KeptRequest {
 /** Yields each document when it is complete. Throws a `StatusError` if one is invalid or too large. */
 export async function* readDocuments(request: Request): AsyncGenerator {
   const reader = new DocumentReader(maxDocumentBytes);
-  // The request's own memory ends when its response begins.
+  // The memory that is reserved for a request is released when its response begins. This stream goes on after that, so
+  // it has a reservation of its own.
   const memory = new RequestMemory();
   try {
     for await (const chunk of textChunks(request, memory)) yield* reader.parse(chunk, memory);

@@ -28,7 +28,10 @@ import { administeringMethods, authenticatePath, methods, rolesOfMethods, unauth
 import { readDocument, readDocuments, readOnlyDocument } from "./request-body.ts";
 import { etcdClusterVersion, etcdVersion } from "./services/maintenance.ts";
 
-/** The part of the path before `/v3/`. A client appends its next calls to it. */
+/**
+ * Matches the part of the path before `/v3/`, which names the group. A client appends the paths of its later calls to
+ * that part.
+ */
 const prefix = /^\/v1\/groups\/([^/]+)/;
 const method = /\/v3(?:alpha|beta)?\/(.*)$/;
 /**
@@ -112,6 +115,7 @@ async function overHttp(called: StreamMethod, call: Call, request: Request): Pro
   );
 }
 
+/** The group that a request addresses, with the bindings and the context in which the request runs. */
 interface Site extends Pick<Target, "env" | "group" | "keepAlive"> {
   /** The path before `/v3/`. */
   readonly start: string;

@@ -13,8 +13,9 @@ import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 /** The maximum number of frames that a client may send ahead of the responses. It may create all its watches at once. */
 const maxWaiting = 20_000;
 const maxWaitingBytes = 8 * 1024 * 1024;
-/** The heap of a frame beside its bytes. */
+/** The estimated memory that a waiting frame takes in addition to its bytes. */
 const frameBytes = 200;
+/** Waiting frames up to this size need no reservation from the memory budget. */
 const freeBytes = 2048;
 
 const encoder = new TextEncoder();
@@ -68,7 +69,10 @@ export class SocketInbox {
     }
   }
 
-  /** Waits for a frame. The rest of a long document counts as a body that is arriving. */
+  /**
+   * Waits for a frame. If a long document is incomplete, `memory` treats the wait for its remainder like the upload of
+   * a request body.
+   */
   private async next(memory: RequestMemory): Promise<void> {
     await memory.receive(
       new Promise<Uint8Array | undefined>((resolve) => (this.wake = () => resolve(this.waiting[0]))),

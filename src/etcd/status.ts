@@ -25,7 +25,7 @@ const codes = {
 
 export type StatusCode = keyof typeof codes;
 
-/** For the statuses that can end a stream. */
+/** The reason phrases of the HTTP statuses that can end a stream, for `streamBody`. */
 const reasonPhrases: Readonly<Record<number, string>> = {
   400: "Bad Request",
   401: "Unauthorized",
@@ -37,7 +37,10 @@ const reasonPhrases: Readonly<Record<number, string>> = {
   503: "Service Unavailable",
 };
 
-/** An error for the client. Clients compare texts, so those that etcd has are copied exactly. */
+/**
+ * An error for the client. Clients compare the texts of errors, so an error that etcd also has must have etcd's exact
+ * text.
+ */
 export class StatusError extends Error {
   override readonly name = "StatusError";
   readonly code: StatusCode;

@@ -9,7 +9,7 @@ import { SocketInbox } from "./socket-inbox.ts";
 import { SocketPace } from "./socket-pace.ts";
 import { statusOf } from "./status.ts";
 
-/** Writes to the stream. It ends when the promise resolves. */
+/** A function that writes the lines of a stream with `send`. The stream ends when the returned promise resolves. */
 export type Serve = (send: Send<string>, signal: AbortSignal) => Promise<void>;
 
 /**
@@ -43,7 +43,10 @@ export async function lineStream(serve: Serve, headers: HeadersInit, gone: Abort
  */
 const streamBytes = 20 * 1024;
 
-/** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */
+/**
+ * Counts a stream of requests against the isolate's limit of open watches, and returns a function that releases its
+ * slot. Throws `overloaded` if too many are open.
+ */
 export function enterStream(access: Access | undefined, onRenewal?: () => void): () => void {
   const slot = enterAs(access, isolate.memory().watches, streamBytes, onRenewal);
   if (slot === null) throw new ApiError("overloaded", "Too many streams are open in this Worker. Try again later.");

@@ -17,8 +17,8 @@ import { invalidArgument, StatusError } from "../status.ts";
 import { changeUsers, rootUser } from "./users.ts";
 
 /**
- * The password is that of a user, or a token of the deployment with any user name. The response has the token for other
- * calls.
+ * Checks a password, and returns the token that the client sends with its later calls. The password is either that of
+ * the named user or a token of the deployment, which is accepted with any user name.
  */
 export async function authenticate(
   call: Call,
@@ -31,7 +31,7 @@ export async function authenticate(
 
 interface Credential {
   readonly token: string;
-  /** Undefined: everything. */
+  /** What the token permits. Undefined if it permits everything. */
   readonly access: Access | undefined;
 }
 
@@ -53,7 +53,8 @@ async function tokenOfUser({ authorizer, target }: Call, name: string, password:
   if (isClosed && (name === "" || password === "")) throw wrongPassword();
   const users = await authorizer.users.read(group, target);
   if (users?.enabled !== true) {
-    // Without users, a closed deployment still accepts its tokens as passwords.
+    // A deployment with an API token accepts its tokens as passwords even while users are disabled. So it reports a
+    // wrong password, and not that authentication is off.
     if (isClosed) throw wrongPassword();
     throw new StatusError("failedPrecondition", "etcdserver: authentication is not enabled");
   }
@@ -90,7 +91,7 @@ export function enable(call: Call): Promise<HeaderResponse> {
   });
 }
 
-/** Ends the tokens of all users. */
+/** Disables the authentication of users. The new salt invalidates the tokens of all users. */
 export function disable(call: Call): Promise<HeaderResponse> {
   return changeUsers(call, "disable", "", (before) => {
     return before.enabled ? { ...before, enabled: false, tokenSalt: drawSalt() } : before;

@@ -89,7 +89,10 @@ function membersOf(call: Call, { status, position }: GroupStatus): MembersRespon
   return { header: header(call, { position }), members: status.members.map((member) => memberOf(call, member)) };
 }
 
-/** Clients continue with the addresses in this response, so it contains the one that they called. */
+/**
+ * Clients send their later calls to the `clientURLs` of the members, so each member gets the URL that the client has
+ * just called.
+ */
 function memberOf({ target, url }: Call, { id, role }: MemberStatus): MemberMessage {
   return {
     ID: memberIdOf(target.group, id),

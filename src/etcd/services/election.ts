@@ -79,7 +79,10 @@ export async function observeLeaders(
   for await (const change of observe(queue, call.signal)) await report(change);
 }
 
-/** The leader's key as it was at `revision`. Undefined if that was compacted and the key has changed: a later event reports it. */
+/**
+ * Returns the item of the leader `waiter` as it was at `revision`. Returns undefined if that revision has been
+ * compacted and the key has changed since. A later event then reports the change.
+ */
 async function itemOf(call: Call, queue: WaitQueue, waiter: Waiter, revision: number): Promise<Item | undefined> {
   const found = await findLeader(call, queue, revision).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== "compacted") throw error;

@@ -30,7 +30,10 @@ import {
 } from "../operations.ts";
 import { largeRange } from "./large-range.ts";
 
-/** etcd calls a read from any node's own state `serializable`. A large response is the stream of its JSON. */
+/**
+ * Reads a range of keys. A `serializable` request, in etcd's terms, may be answered from the local state of any node. A
+ * range that is too large for one response of a node is returned as a stream of JSON.
+ */
 export async function range(call: Call, request: RangeRequest): Promise<RangeResponse | ReadableStream<Uint8Array>> {
   const operation = readRange(request);
   const read = (asked: RangeOperation): Promise<Found<"range">> =>
@@ -51,8 +54,9 @@ export async function put(call: Call, request: PutRequest): Promise<PutResponse>
 }
 
 /**
- * If both the key and its lease are missing, etcd reports the lease for a single put, by which clients renew it, but the
- * key within a transaction. The store reports the key in both cases.
+ * Throws the error that etcd would report for a failed put. If both the key and its lease are missing, the store
+ * reports the missing key, as etcd does within a transaction. For a single put etcd reports the missing lease, and
+ * clients rely on that error to renew the lease.
  */
 async function refusePut(call: Call, lease: bigint, error: unknown): Promise<never> {
   if (lease === 0n || !(error instanceof ApiError) || error.code !== "key_not_found") throw error;

@@ -23,7 +23,10 @@ import { writeMessage } from "../message-json.ts";
 import { keyValue, rangeResponse } from "../messages.ts";
 import { keyValueOf } from "../operations.ts";
 
-/** Returns whether the limit has cut off further items. */
+/**
+ * Yields the items of a range page by page. The generator's return value is whether the request's `limit` has cut off
+ * further items.
+ */
 type Pages = AsyncGenerator<readonly Item[], boolean>;
 
 const none = new Uint8Array(0);
@@ -50,8 +53,8 @@ export async function largeRange(
   const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, packed(outline), options);
   const start = writeMessage(rangeResponse, { header: header(call, outline) }).slice(0, -1);
   const parts = documentOf(start, pages, outline.range.count);
-  // The first page is read before the response begins. The memory of later pages is counted only if the request has a
-  // node's answer at that moment.
+  // The first page is read before the response begins. Later pages count against the memory budget only if the request
+  // holds a node's answer when its response begins.
   const first = await parts.next();
   return new ReadableStream({
     start: (controller) => controller.enqueue(encoder.encode(first.value ?? "")),
@@ -110,7 +113,8 @@ function isBetween(revision: number, min: number, max: number): boolean {
 
 function listOf({ key, rangeEnd, sortOrder, keysOnly, revision }: RangeOperation): Omit<ListQuery, "after"> {
   const { to } = keyRange({ key, rangeEnd });
-  // The end of a list is no longer than a key. This one has the same keys before it.
+  // The `end` of a list query must not be longer than `maxKeyBytes`. A longer range end is replaced with a shorter one
+  // that selects the same keys.
   const end = to.length > maxKeyBytes ? prefixEnd(to.slice(0, maxKeyBytes)) : to;
   const span = {
     prefix: none,

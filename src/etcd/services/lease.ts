@@ -78,8 +78,8 @@ export async function keepAlive(
 type Renewal = Sent<typeof leaseKeepAliveResponse>;
 
 /**
- * Renews each lease with a command of its own, because one forbidden lease would get a common command refused for all.
- * Repeated renewals of one lease share its command.
+ * Renews each lease with a command of its own, because a shared command would be refused as a whole if the caller may
+ * not renew one of its leases. Repeated renewals of one lease share its command.
  */
 async function* renewEach(call: Call, ids: readonly LeaseId[]): AsyncGenerator<Renewal> {
   const unsent = [...new Set(ids)];

@@ -37,7 +37,10 @@ import { Deadline } from "../../support/time.ts";
 import { writeMessage } from "../message-json.ts";
 import type { Send } from "../method.ts";
 
-/** Works without a leader, because that is when operators ask for it. */
+/**
+ * Returns the status of the node with the newest state. It works without a leader, because operators ask for the status
+ * when the group has lost its leader.
+ */
 export async function status(call: Call): Promise<Sent<typeof statusResponse>> {
   const [report, near] = await Promise.all([newestStatus(call), storeStatus(call)]);
   const { leader, term, log, members, id, store } = report.status;
@@ -101,7 +104,7 @@ export async function transferLeadership(
   return {};
 }
 
-/** From the first node that responds. */
+/** Queries the store's status, and returns the answer of the first node that responds. */
 async function storeStatus({ cluster, target }: Call, nodes: Partial<NodeQuery> = {}): Promise<Found<"status">> {
   const query = encodeQuery({ kind: "status" });
   return foundIn("status", await cluster.queryNodes(target, { ...nodes, query, consistency: "stale" }));

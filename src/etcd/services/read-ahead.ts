@@ -9,13 +9,14 @@
 import { isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 
+/** Waiting messages up to this size need no reservation from the memory budget. */
 const freeBytes = 4096;
 
 /**
- * Yields the messages that have arrived: at least one, and at most `maxLength` or as many as the memory allows. An error comes after the
- * messages before it.
+ * Yields the messages that have arrived, in batches. A batch has at least one message, and is limited by `maxLength`
+ * and by the available memory. If the stream fails, the messages before the failure are yielded first.
  *
- * @param bytesOf what so many messages take until they are answered
+ * @param bytesOf returns the memory that `count` messages take until they are answered
  */
 export async function* batchesOf<Message>(
   messages: AsyncIterable<Message>,

@@ -36,7 +36,10 @@ type RoleName = Received<typeof messages.roleRequest>;
 
 export const rootUser = "root";
 
-/** Changes the record of the group's users. `edit` returns what it was given if there is nothing to change. */
+/**
+ * Changes the record of the group's users. `edit` returns the new record, or its argument if there is nothing to
+ * change.
+ */
 export async function changeUsers(
   call: Call,
   action: string,

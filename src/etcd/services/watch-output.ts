@@ -62,7 +62,7 @@ export class WatchOutput {
     }
   }
 
-  /** Lets the senders go on that wait for a last fragment. */
+  /** Releases the stream if a sender still holds it between two fragments, so that the waiting senders can continue. */
   close(): void {
     this.open?.release();
     this.open = null;

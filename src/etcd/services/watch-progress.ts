@@ -10,15 +10,17 @@
  */
 
 /**
- * The longest round. After it, the progress request gets no response, as in etcd while a watch is behind. Nodes before
- * 0.3.0 need two seconds.
+ * The time limit of a round. When it is over, the progress request gets no response, as in etcd while a watch is
+ * behind. A round needs two seconds with nodes before 0.3.0.
  */
 export const maxRoundMs = 3000;
 
 /**
- * Clients resume all watches from the progress of their stream. A higher revision than a watch has reached would lose
- * events, and a lower one than it has sent would repeat them. Busy watches are never at the same revision by themselves,
- * so later events wait until the round is over.
+ * One round, which waits until all watches of a stream have reached `revision`.
+ *
+ * A client resumes all its watches from the revision that the stream reports as its progress. If a watch has not
+ * reached that revision, the client loses events. If a watch has sent later events, the client gets them twice. Busy
+ * watches are never at the same revision by themselves, so later events wait until the round is over.
  */
 export class ProgressRound<Watch extends { readonly revision: number }> {
   readonly revision: number;
@@ -45,7 +47,9 @@ export class ProgressRound<Watch extends { readonly revision: number }> {
     return this.controller.signal;
   }
 
-  /** Skips those that catch up meanwhile. */
+  /**
+   * Returns the watches that are behind. The iterator is live: it skips a watch that catches up during the iteration.
+   */
   watchesBehind(): Iterable<Watch> {
     return this.behind.keys();
   }

@@ -45,7 +45,10 @@ const maxProbes = 32;
  * recent.
  */
 const progressMs = 10_000;
-/** The same for a watch with `progress_notify`. etcd has a flag for it, which kubeadm sets to this value. */
+/**
+ * The interval of progress reports for a watch with `progress_notify`. In etcd it is a flag, which kubeadm sets to this
+ * value.
+ */
 const notifyMs = 5000;
 const maxProgressRequests = 1000;
 const invalidId = -1n;
@@ -113,13 +116,13 @@ export class WatchSession {
   private readonly slots = new WatchSlots();
   /** The responses to the latest requests, in their order. */
   private readonly answers: Promise<void>[] = [];
-  /** The header state: the newest revision and position that any watch has reported. */
+  /** The newest revision and position that any watch has reported, for the headers of responses. */
   private newest: HeaderState | undefined;
   /** The newest revision of the messages that are sent, or wait only for the output. */
   private sentRevision = 0;
   /** How many progress requests are open. */
   private progressRequests = 0;
-  /** Resolves when they have been answered or given up. */
+  /** Resolves when the open progress requests have been answered or given up. */
   private progressAnswered = Promise.resolve();
   private round: ProgressRound<Watcher> | null = null;
   /** A watch that has left a progress request open, because the history that would show its progress is compacted. */
