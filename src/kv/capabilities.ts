@@ -13,7 +13,10 @@ import type { Command, CommandBody, Compare, Operation, TxnOperation } from "./m
 import { hasLargeValue } from "./operations.ts";
 import { type Capability, newestRules, supports } from "./rules.ts";
 
-/** Marks a field that its object has had from the start. A field that is added later is optional, and needs a new capability. */
+/**
+ * Marks a field that its object has had from the start, so that all rules allow it. A field that is added later is
+ * optional, and needs a new capability: a named feature that begins with one version of the rules (`rules.ts`).
+ */
 const original = null;
 
 type Need<Value> = undefined extends Value ? Capability : Capability | typeof original;
@@ -102,7 +105,11 @@ export const fieldsByKind: { readonly [Part in CommandBody | Operation as Part["
   raise: { kind: "raise", revision: original },
 };
 
-/** @param rules undefined means the newest ones */
+/**
+ * Whether this version of the rules allows the command and all its fields.
+ *
+ * @param rules the version, or undefined for the newest one
+ */
 export function rulesAllow(rules: number | undefined, command: Command): boolean {
   if (rules === undefined || rules >= newestRules) return true;
   const { body } = command;

@@ -80,9 +80,12 @@ export function readInteger(reader: ByteReader): number {
   return value + 0;
 }
 
-/** The flags for the fields that follow. Most items have few of them. */
+/**
+ * The bits in the first byte of an encoded item. Each marks an optional field as present. Most items have few of these
+ * fields.
+ */
 const itemHas = { value: 1, contentType: 2, metadata: 4, lease: 8, update: 16 } as const;
-/** The size of an item without its key, value and texts, at most. */
+/** An upper bound for the size of an item without its key, value, content type, metadata and author. */
 const itemFrameBytes = 72;
 
 const previousLevels: readonly Previous[] = ["none", "keys", "values"];

@@ -51,7 +51,10 @@ import {
 } from "./model.ts";
 import { single } from "./operations.ts";
 
-/** `operation` is a transaction of a single operation. Most commands are, and it is the shortest form. */
+/**
+ * The kinds of commands. The index in this list is the number that is encoded. `operation` is the shortest form of a
+ * transaction, for one with a single operation, as most commands are.
+ */
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
@@ -59,7 +62,10 @@ const kinds = [
 ];
 const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin", "giveUp"] as const;
 const limitActions = ["take", "refund"] as const;
-/** The head has four bits for the kind. This value means that the body begins with a byte for it. */
+/**
+ * The second byte of a command has only four bits for the kind. For a kind from this number on, those bits hold this
+ * value, and an extra byte before the body holds the difference.
+ */
 const laterKind = 15;
 type Kind = (typeof kinds)[number];
 
@@ -73,10 +79,10 @@ const headBytes = 2;
 /** The most idempotency keys of later lines that a command may list. No batch has more lines than this. */
 const maxLaterKeys = 1000;
 
-/** The size of a command without its operations and texts, at most. */
+/** An upper bound for the size of a command without its operations and strings. */
 const frameBytes = 16;
 
-/** Does not enforce the limits. `decodeCommand` does. */
+/** Encodes a command without checking the store's limits. `decodeCommand` checks them. */
 export function encodeCommand({ origin, ...command }: Command): Uint8Array<ArrayBuffer> {
   const encoded = encodeUnnamed(command);
   return origin === undefined ? encoded : withOrigin(encoded, origin);
@@ -120,7 +126,10 @@ function encodeUnnamed({
   return writer.finish();
 }
 
-/** The command, as views of the bytes. Undefined if they are invalid or exceed a limit. */
+/**
+ * Decodes a command, whose byte arrays are views of `bytes`. Returns undefined if the bytes are invalid or the command
+ * exceeds a limit.
+ */
 export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decode(bytes, readCommand);
 }

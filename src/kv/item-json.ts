@@ -30,9 +30,9 @@ export interface ItemJson extends KeyJson, RevisionsJson, Partial<ValueJson> {
   readonly content_type: string;
   /** Present if the client stored metadata, and the call returns it. */
   readonly metadata?: unknown;
-  /** Present if the key has one. */
+  /** Present if the key is attached to a lease. */
   readonly lease?: LeaseId;
-  /** RFC 3339. Present if the call returns it. */
+  /** The time of the last change, in RFC 3339 format. Present if the call returns it. */
   readonly updated_at?: string;
   /** Present if the last change has a named author. */
   readonly updated_by?: string;
@@ -65,7 +65,7 @@ export function leaseJson(lease: LeaseId): { lease?: LeaseId } {
   return lease === noLease ? {} : { lease };
 }
 
-/** Lists leave out the metadata. */
+/** Converts an item to its JSON. Lists pass false for `withMetadata`, because they leave out the metadata. */
 export function itemJson(item: Item, withMetadata = true): ItemJson {
   const { key, value, valueBytes, contentType, lease } = item;
   const metadata = withMetadata ? parseMetadata(item.metadata, parseForJson) : undefined;
@@ -92,7 +92,10 @@ export function updateJson(update: Update | undefined): Pick<ItemJson, "updated_
   return { updated_at: new Date(timeMs).toISOString(), ...(author !== "" && { updated_by: author }) };
 }
 
-/** Undefined if there is none, or if it is not JSON: the store does not validate it. */
+/**
+ * Parses an item's metadata. Returns undefined if it is empty or is not valid JSON, which is possible because the store
+ * does not validate it.
+ */
 export function parseMetadata(metadata: string, parse: (text: string) => unknown = JSON.parse): unknown {
   try {
     return metadata === "" ? undefined : parse(metadata);
@@ -105,8 +108,8 @@ export function parseMetadata(metadata: string, parse: (text: string) => unknown
 function utf8Of(bytes: Uint8Array): string | undefined {
   const text = decoder.decode(bytes);
   if (!text.includes("\uFFFD")) return text;
-  // The replacement character marks an invalid sequence, or is in the text itself. Only then does the text encode to the
-  // same bytes.
+  // A replacement character either marks an invalid sequence or is part of a valid text. Only a valid text encodes back
+  // to the same bytes.
   const again = encoder.encode(text);
   return again.length === bytes.length && again.every((byte, at) => byte === bytes[at]) ? text : undefined;
 }

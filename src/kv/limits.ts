@@ -7,8 +7,8 @@
 export const maxKeyBytes = 2048;
 export const maxValueBytes = 1024 * 1024;
 /**
- * From `exactRules` on the store takes etcd's largest request as a value. Only etcd's API and imports write such values, and
- * all interfaces read them.
+ * From `exactRules` on, a stored value may be as large as etcd's largest request. Only etcd's API and imports write
+ * values above `maxValueBytes`, but all interfaces read them.
  */
 export const maxStoredValueBytes = 1.5 * 1024 * 1024;
 /** In printable ASCII, so one character is one byte. */
@@ -25,8 +25,8 @@ export const maxIdempotencyKeys = 100_000;
  */
 export const idempotencyRings = 10;
 /**
- * A new key never replaces one that is younger than this, in log time, because the Worker may still repeat its command.
- * A request lasts a minute at most.
+ * A new idempotency key never replaces a stored one that is younger than this, in log time, because the Worker may
+ * still repeat the command of the stored key. A request lasts a minute at most.
  */
 export const repetitionWindowMs = 2 * 60 * 1000;
 
@@ -36,8 +36,8 @@ export const maxPageItems = 1000;
 export const maxPageValueBytes = 4 * 1024 * 1024;
 
 /**
- * The most operations in each list of a transaction, as etcd's `--max-txn-ops`. A nested transaction may use what the
- * outer one leaves.
+ * The most operations in each list of a transaction, like etcd's `--max-txn-ops`. A nested transaction has the limit of
+ * the outer one, minus the length of the outer one's longest list.
  */
 export const maxOperations = 128;
 /**
@@ -98,7 +98,10 @@ export const maxSessionCommands = 1024;
 export const maxSessionTtlMs = 7 * 24 * 60 * 60 * 1000;
 /** The largest result that the store keeps. It is in one row, and a row of SQLite holds 2 MB. */
 export const maxRememberedResultBytes = 1.25 * 1024 * 1024;
-/** The most bytes of results outside sessions. Beyond it the store deletes the oldest results, but keeps their keys. */
+/**
+ * The most bytes of results that the store keeps for repeated commands outside sessions. Beyond this size it deletes
+ * the oldest results, but keeps their idempotency keys.
+ */
 export const maxRememberedBytes = 256 * 1024 * 1024;
 /** The most bytes of results of one session. Beyond it the store deletes the oldest. */
 export const maxSessionBytes = 8 * 1024 * 1024;

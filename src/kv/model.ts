@@ -30,7 +30,7 @@ export interface Revisions {
 export interface Item extends Revisions {
   readonly key: Uint8Array;
   readonly lease: LeaseId;
-  /** From the client. Empty if it gave none. */
+  /** The content type that the client gave with the value, or empty. */
   readonly contentType: string;
   /** JSON text from the client. Empty if it gave none. */
   readonly metadata: string;
@@ -43,7 +43,10 @@ export interface Item extends Revisions {
 
 /** The time and the author of a change. */
 export interface Update {
-  /** If the query has asked for cluster time, read it with `stampOf`. */
+  /**
+   * The date of the change. If the query has set `inClusterTime`, this field holds cluster time instead, and must be
+   * read with `stampOf`.
+   */
   readonly timeMs: WallMs;
   /** Empty if no named author made the change. */
   readonly author: string;

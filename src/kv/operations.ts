@@ -115,7 +115,7 @@ export function namedKeys({ compares, success, failure }: TxnOperation): Uint8Ar
   });
 }
 
-/** Whether no result of its compares makes a transaction write. */
+/** Whether a transaction only reads, whatever the outcome of its compares. */
 export function onlyReads({ success, failure }: TxnOperation): boolean {
   const reads = (operation: Operation): boolean =>
     operation.kind === "txn" ? onlyReads(operation) : operation.kind === "range";

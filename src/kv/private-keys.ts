@@ -17,13 +17,22 @@ export const authorRoot = "_raft/%&";
 
 const privateRange: KeyRange = { from: privateRoot, to: prefixEnd(privateRoot) };
 
-/** The operations that a rule applies to: those on a prefix or on a whole group, only the latter, or none. */
+/**
+ * The restores and copies that a rule applies to. `prefix` means those of a prefix and those of a whole group, `group`
+ * only those of a whole group, and `never` none.
+ */
 type Reach = "prefix" | "group" | "never";
 
 export interface PrivateRules {
-  /** `name`: a caller may read and write it if one of its prefixes begins the name. `author`: only with the prefixes of its author. */
+  /**
+   * Which callers may read and write the key. With `name`, the name within the key must begin with one of the caller's
+   * prefixes. With `author`, the caller must have the prefixes of the key's author.
+   */
   readonly access: "name" | "author";
-  /** Whether lists, counts, watches and so backups have it. `below`: only those that ask for keys below `_raft/`. */
+  /**
+   * Whether lists, counts and watches include the key, and therefore backups too. With `below`, they include it only if
+   * they ask for keys below `_raft/`.
+   */
   readonly shown: "always" | "below" | "never";
   /** The restores, imports, copies and moves that write it. */
   readonly carried: Reach;
@@ -57,7 +66,10 @@ export const privateKinds = {
    * single prefix gives access to it.
    */
   authorReceipt: { ...usual, access: "author" },
-  /** An empty key where 0.5.0 looks for that receipt, so that 0.5.0 does not run the transaction again. */
+  /**
+   * An empty key at the place where 0.5.0 looks for the receipt that is now an `authorReceipt`. It keeps 0.5.0 from
+   * running the transaction again.
+   */
   marker: { ...running, shown: "never" },
   /**
    * A count of a rate limit. A restore does not compare it, because even callers that write no other key keep changing
@@ -88,7 +100,10 @@ const endings: readonly (readonly [ending: RegExp, kind: PrivateKind, kindIfEmpt
   [/^permits\//, "place"],
 ];
 
-/** A key with as much of its content as decides its kind. A deleted key has none, and has the kind of a key with content. */
+/**
+ * A key with the parts of its content that decide its kind. A deleted key has no content, and gets the same kind as a
+ * key that is not empty.
+ */
 export interface Stored {
   readonly key: Uint8Array | KeyText;
   readonly value?: Uint8Array | null;

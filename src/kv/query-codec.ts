@@ -75,12 +75,12 @@ const kinds = [
   "leaseGrant",
   "renewals",
 ] as const satisfies readonly Query["kind"][];
-/** A flag in the byte of the kind. Nodes before 0.2.0 refuse such a query. */
+/** The flag for `withUpdates`, in the byte of the kind. Nodes before 0.2.0 refuse a query with this flag. */
 const hasUpdates = 128;
-/** Likewise. Nodes before 0.5.0 refuse it. */
+/** The flag for `inClusterTime`, in the same byte. Nodes before 0.5.0 refuse a query with this flag. */
 const hasClusterTime = 64;
 
-/** Does not enforce the limits. `decodeQuery` does. */
+/** Encodes a query without checking the store's limits. `decodeQuery` checks them. */
 export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter()
     .u8(formatVersion)

@@ -16,7 +16,10 @@ import type {
 export interface LeaseStatus {
   readonly id: LeaseId;
   readonly grantedTtlMs: number;
-  /** By the cluster time that the answering node knows. 0 for a lease that is about to be revoked. */
+  /**
+   * The time until the lease expires, by the cluster time that the answering node knows. 0 for a lease that is about to
+   * be revoked.
+   */
   readonly remainingMs: number;
 }
 
@@ -48,7 +51,7 @@ export interface RevisionTime {
 export interface SessionStatus {
   readonly id: string;
   readonly ttlMs: number;
-  /** Until it expires without a further command. */
+  /** The time until the session expires, unless it gets another command. */
   readonly remainingMs: number;
 }
 
@@ -71,7 +74,10 @@ export interface ListQuery {
   readonly revision: number;
 }
 
-/** Transactions that only read. Each returns what the command with it would return, without an entry in the log. */
+/**
+ * A batch of read-only transactions. Each returns the same result as if it were sent as a command, but needs no entry
+ * in the log.
+ */
 export interface ReadsQuery {
   readonly kind: "reads";
   readonly reads: readonly {

@@ -43,7 +43,7 @@ export function windowKey({ name, windowMs }: LimitWindow, rest = ""): Uint8Arra
   return concatenate([name, encoder.encode(`/limit/${windowMs}${rest}`)]);
 }
 
-/** The one key that the command writes. */
+/** The only key of a window that the store's command `limit` writes. */
 export function commandKey(window: LimitWindow): Uint8Array {
   return windowKey(window, window.sliding ? "/uses" : "");
 }
@@ -64,8 +64,11 @@ export function keysOfLimit(name: Uint8Array): KeySpan {
 }
 
 /**
- * The uses that still count, in the order in which they end. A restore writes a key again later, and may bring it from a
- * group with another cluster time. So a use ends at its recorded time or a window after its write, whichever is first.
+ * Returns the uses that still count, in the order in which they end. A use is a cost that counts against the limit
+ * until a certain time.
+ *
+ * A restore writes a key again later, and may bring it from a group with another cluster time. So a use ends at its
+ * recorded time or one window after the write of its key, whichever is first.
  */
 export function usesIn(window: LimitWindow, rows: readonly WindowRow[], nowMs: ClusterMs): StoredUse[] {
   const uses = rows.flatMap((row) =>
@@ -78,7 +81,10 @@ export function usesIn(window: LimitWindow, rows: readonly WindowRow[], nowMs: C
   return live.toSorted((one, other) => one.leftMs - other.leftMs);
 }
 
-/** A client can write any bytes to these keys. Those count as nothing. */
+/**
+ * Parses the uses that one key of a window records. A client can write any bytes to such a key, so content that can't
+ * be parsed counts as no cost.
+ */
 function recordedIn(window: LimitWindow, { key, value, metadata }: WindowRow): [cost: number, endMs: ClusterMs][] {
   if (!window.sliding) return [[countIn(value), countIn(metadata)]];
   if (equalBytes(key, commandKey(window))) {

@@ -82,7 +82,7 @@ export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
   return writer.finish();
 }
 
-/** The result, as views of the bytes. Undefined if they are invalid. */
+/** Decodes a result, whose byte arrays are views of `bytes`. Returns undefined if the bytes are invalid. */
 export function decodeResult(bytes: Uint8Array): CommandResult | undefined {
   return decode(bytes, readResult);
 }

@@ -22,7 +22,7 @@ const reasons = ["compacted", "slow", "ended"] as const;
 /** The size of a message without its events, or of an event without its items, at most. */
 const frameBytes = 64;
 
-/** Does not enforce the limits. `decodeWatchRequest` does. */
+/** Encodes a request without checking the store's limits. `decodeWatchRequest` checks them. */
 export function encodeWatchRequest(request: WatchRequest): Uint8Array<ArrayBuffer> {
   const set =
     (request.format === "json" ? flags.json : 0) |
@@ -35,7 +35,10 @@ export function encodeWatchRequest(request: WatchRequest): Uint8Array<ArrayBuffe
   return writeSpan(writer, request).u53(request.startRevision).u53(request.progressMs).finish();
 }
 
-/** The request, as views of the bytes. Undefined if they are invalid or exceed a limit. */
+/**
+ * Decodes a request, whose byte arrays are views of `bytes`. Returns undefined if the bytes are invalid or the request
+ * exceeds a limit.
+ */
 export function decodeWatchRequest(bytes: Uint8Array): WatchRequest | undefined {
   return decode(bytes, readRequest);
 }
@@ -60,7 +63,7 @@ export function encodeWatchMessage(message: WatchMessage): Uint8Array<ArrayBuffe
   return writer.finish();
 }
 
-/** The message, as views of the bytes. Undefined if they are invalid. */
+/** Decodes a message, whose byte arrays are views of `bytes`. Returns undefined if the bytes are invalid. */
 export function decodeWatchMessage(bytes: Uint8Array): WatchMessage | undefined {
   return decode(bytes, readMessage);
 }

@@ -75,9 +75,9 @@ const maxExpiredLeases = 256;
 interface ExpiryLimits {
   /** Once the command has deleted this many keys, it ends no further lease. */
   readonly maxKeys: number;
-  /** So many bytes of a key take as long as another key. */
+  /** The number of key bytes that count as one further key towards `maxKeys`, because they take as long to delete. */
   readonly bytesPerKey: number;
-  /** No further session ends after so many bytes of results. */
+  /** Once the ended sessions had this many bytes of stored results, the command ends no further session. */
   readonly maxBytes: number;
 }
 
@@ -112,7 +112,8 @@ export class Commands {
     pastLeases.isKeeping = supports(at.rules, "pastLeases");
     const next = meta.lastPosition + 1;
     const { result, hasEffect, unread = [] } = this.perform(body, at, maxAnswerBytes);
-    // This includes positions that a large deletion has reserved.
+    // If the command has taken positions in the history, its author is recorded for them. That includes positions that
+    // a large deletion has reserved.
     if (meta.lastPosition >= next) authors.record(at.origin?.author ?? noAuthor, next);
     return { result: { ...result, revision: this.parts.meta.revision }, hasEffect, unread };
   }

@@ -20,7 +20,7 @@ import type { StoreParts } from "./store-parts.ts";
 
 export interface LimitPlan {
   readonly count: LimitCount;
-  /** Empty unless the command counts. */
+  /** The transaction that stores the window's new count. Empty if the command changes nothing. */
   readonly step: TxnOperation;
 }
 
@@ -63,7 +63,10 @@ function rowsOf({ index, history }: StoreParts, command: LimitCommand): WindowRo
   return rows;
 }
 
-/** Merges the uses that end in one slice. They then count until the last of them ends. */
+/**
+ * Merges the uses that end in the same slice. A use is a cost that counts against the limit until it ends, and a slice
+ * is a fixed fraction of the window's length. Merged uses count until the last of them ends.
+ */
 function inSlices(uses: readonly LimitUse[], sliceMs: number, nowMs: ClusterMs): LimitUse[] {
   const counting = uses.filter(({ cost }) => cost > 0);
   const slices = Map.groupBy(counting, ({ leftMs }) => Math.floor((nowMs + leftMs) / sliceMs));

@@ -29,7 +29,7 @@ export function detailBytesOf({ contentType, metadata }: Pick<Content, "contentT
   return bytes > maxFreeBytes ? bytes : 0;
 }
 
-/** The same for a row of the history. */
+/** Returns `detailBytesOf` for the row of the history at this position. */
 export function detailBytesAt(sql: Sql, position: number): number {
   const statement = `SELECT ${detailBytes} AS bytes FROM kv_revisions WHERE position = ? AND ${areLarge}`;
   return sql.exec<{ bytes: number }>(statement, position).toArray()[0]?.bytes ?? 0;
@@ -41,7 +41,7 @@ export function usedBytesOf(row: string): string {
   return `length(${row}.key) + length(${row}.value) + iif(${details} > ${maxFreeBytes}, ${details}, 0)`;
 }
 
-/** To read a row anywhere in the history takes as long as to pass over so many in the order of the index. */
+/** Looking up one row of the history takes as long as scanning this many rows in the order of the SQL index. */
 const passedPerRead = 4;
 
 /**
@@ -68,7 +68,7 @@ export function detailBytesIn(
 }
 
 const pageBytes = 4096;
-/** Numbers, and the header of a row. */
+/** The estimated size of a row's header and numeric columns. */
 const frameBytes = 48;
 /** In an index or a table without rowids, the rest of a longer row gets a page of its own (SQLite's file format, 1.6). */
 const maxLocalBytes = 1002;
@@ -82,7 +82,10 @@ export function tableRowBytes(bytes: number): number {
   return size + Math.min(size, pageBytes);
 }
 
-/** The same for an index, or a table without rowids. Inserts leave the pages about two thirds full. */
+/**
+ * A generous estimate of the disk space for a row of an index, or of a table without rowids. Inserts leave the pages
+ * about two thirds full.
+ */
 export function indexRowBytes(bytes: number): number {
   const size = frameBytes + bytes;
   return size > maxLocalBytes ? size + pageBytes : Math.ceil(1.5 * size);
@@ -90,7 +93,10 @@ export function indexRowBytes(bytes: number): number {
 
 /** Limits the size of an answer. Once it is exceeded, the answer is invalid and must be refused. */
 export class AnswerBudget {
-  /** False if texts count by their characters, as they do for commands before `exactRules`. */
+  /**
+   * Whether metadata is measured in UTF-8 bytes. If false, its characters are counted, as for commands before
+   * `exactRules`.
+   */
   readonly inBytes: boolean;
   private left: number;
 

@@ -32,8 +32,8 @@ export class Pace {
   readBytes = 0;
   private readonly stepWork: number;
   /**
-   * The work that this step may still do. The first step is short, so that reads which have to wait for others retain
-   * little memory until then.
+   * The work that this step may still do. The first step is short, because a read may have to wait for other reads
+   * after it, and should retain little memory while it waits.
    */
   private left: number;
 

@@ -32,7 +32,7 @@ export interface StoreParts {
   readonly authors: Authors;
   /** The most rows that one command deletes (`IndexLimits`). */
   readonly deletedRows: number;
-  /** See `IndexLimits`. */
+  /** The length of an era of the history, in rows. A read of a past revision can skip whole eras (`jumpTarget`). */
   readonly eraRows: number;
   /** The most keys that one command reads (`txn-work.ts`). */
   readonly maxReadKeys: number;

@@ -22,7 +22,7 @@ interface SurePut {
   readonly key: KeyText;
   readonly idempotencyKey: string | undefined;
   readonly revisions: Revisions;
-  /** At most what this put and the earlier ones add to the usage of any quota. */
+  /** An upper bound for what this put and the earlier ones add to the usage of any quota. */
   readonly added: Usage;
   /** The position in the sequence of lease ids after this put. */
   readonly leaseSequence: number;
@@ -87,7 +87,8 @@ export class SurePuts {
 
     const sequence = puts.at(-1)?.leaseSequence ?? this.parts.meta.leaseSequence;
     const own = lease.ttlMs > 0 ? this.parts.leases.nextFreeId(sequence) : { id: noLease, sequence };
-    // A free id stays free, because the earlier puts take lower ones. But puts can end leases, so a used id proves nothing.
+    // If the next lease id is free now, it stays free, because the earlier puts take lower ids. If it is in use, an
+    // earlier put may end its lease, so this put's id can't be predicted.
     if (own.sequence > sequence + 1) return null;
 
     const revision = this.parts.meta.revision + puts.length + 1;

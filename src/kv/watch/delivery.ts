@@ -32,8 +32,8 @@ export class WatcherGroups {
   private readonly all = new Map<string, WatcherGroup>();
   private readonly ofKeys = new Map<KeyText, Set<WatcherGroup>>();
   /**
-   * The groups that watch ranges, in one tree for puts and one for deletes. In a common tree, a change would also find
-   * the groups that filter it out, and no budget would count that work.
+   * The groups that watch ranges, in one tree for puts and one for deletes. With a single tree, a lookup would also
+   * visit the groups that ignore this type of change, and no limit would count that work.
    */
   private readonly ofRanges = { puts: new RangeTree<WatcherGroup>(), deletes: new RangeTree<WatcherGroup>() };
 
@@ -101,7 +101,7 @@ function nameOf({ range, request }: Watcher): string {
 /** Writes messages, and handles watches whose readers are too slow. */
 export interface LiveFeedHost {
   readonly limits: WatchLimits;
-  /** How many bytes of large messages it may still send to streams. */
+  /** How many more bytes of large messages `sendLive` may send to streams. */
   largeBytes: number;
   write(watcher: Watcher, message: Uint8Array | string): void;
   isFull(watcher: Watcher, nextBytes: number): boolean;

@@ -33,7 +33,7 @@ interface SizedChange {
   readonly bytes: number;
 }
 
-/** For how many changes the states before them are read at a time. */
+/** The most changes whose previous states are read together. */
 const maxSliceChanges = 64;
 
 const unlimited = Number.POSITIVE_INFINITY;
@@ -42,7 +42,10 @@ export function isWanted({ state }: Change, { noPut, noDelete }: EventOptions): 
   return exists(state) ? !noPut : !noDelete;
 }
 
-/** Whether a watch of this range shows the change. The kind of a deleted key is the one that it had. */
+/**
+ * Whether a watch of this range shows the change. Some kinds of private keys below `_raft/` are hidden, and the kind
+ * can depend on the key's content. So a delete is shown or hidden by the state that the key had before it.
+ */
 export function isShownChange(history: History, { state, previous }: Change, range: KeyRange): boolean {
   if (!isPrivate(state.key)) return true;
   const last = exists(state) ? state : history.states([previous]).get(previous);
@@ -58,8 +61,9 @@ interface Load {
 const nothing: Load = { events: 0, bytes: 0 };
 
 /**
- * Takes only wanted changes, which must end with the last wanted one of a revision. Values are read for one message at a
- * time, because the reader may have no capacity for the next one.
+ * Yields the messages for `changes`. The caller must pass only changes that the watch wants, and must include all such
+ * changes of the last revision. Values are read for one message at a time, because the reader may have no capacity for
+ * the next message.
  */
 export function* eventMessages(
   history: History,

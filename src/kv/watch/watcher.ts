@@ -7,14 +7,14 @@ import { encodeEnd, encodeMessage } from "./messages.ts";
 import type { HistoryPosition } from "./history-position.ts";
 
 export type Progress =
-  /** It has received everything that is published. */
+  /** The watch has received every published event. */
   | { readonly kind: "live" }
   /**
-   * It receives events from the history, from this position on. A deferred one was live until the node had too much to
-   * send at once, and has not been continued since.
+   * The watch receives events from the history, from this position on. `isDeferred` means that the node, and not a slow
+   * reader, has caused this: the node had too much to send at once, and has not resumed the watch since.
    */
   | { readonly kind: "behind"; readonly position: HistoryPosition; readonly isDeferred?: boolean }
-  /** It starts at a future revision, after this many of its rows. */
+  /** The watch starts at a future revision, and skips that revision's first `rows` rows. */
   | { readonly kind: "waiting"; readonly revision: number; readonly rows: number }
   | { readonly kind: "ended" };
 
@@ -22,9 +22,12 @@ export class Watcher {
   readonly request: WatchRequest;
   readonly range: KeyRange;
   progress: Progress = { kind: "ended" };
-  /** The time since which every check has found its reader full. Null if the last one did not. */
+  /**
+   * `WatchHub` periodically checks a watch that is behind. This is the time since which every check has found the
+   * connection full, or the watch deferred. Null if the last check did not.
+   */
   fullSinceMs: number | null = null;
-  /** The time since which every check has found that the node has not continued it, though its reader has capacity. */
+  /** The time since which the watch has been waiting for the node to resume it, although its reader has capacity. */
   idleSinceMs: number | null = null;
   /** The time of the first check after the last message. */
   silentSinceMs: number | null = null;
@@ -32,7 +35,9 @@ export class Watcher {
   private readonly onPending: (more: number) => void;
   private seenPendingBytes = 0;
 
-  /** @param onPending receives the change of the waiting bytes at every check */
+  /**
+   * @param onPending is called at each read of `pendingBytes`, with the change in the bytes that wait in the connection
+   */
   constructor(request: WatchRequest, sink: Sink, onPending: (more: number) => void) {
     // The bytes of the request belong to the caller.
     this.request = { ...request, key: request.key.slice(), rangeEnd: request.rangeEnd?.slice() ?? null };

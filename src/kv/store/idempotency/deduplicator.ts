@@ -35,14 +35,14 @@ export interface CommandContext {
 }
 
 /**
- * The largest encoded result that is stored, because a row has 2 MB at most. The limit of a result counts only its
- * items, and by earlier rules their characters instead of bytes, so its encoding can be larger. Then only the
- * idempotency key is kept.
+ * The largest encoded result that is stored, because a row has 2 MB at most. For a larger result, only the idempotency
+ * key is kept. A result can be larger because the limit on its size counts only its items, and under earlier rules
+ * counts their characters instead of their bytes.
  */
 const maxRowBytes = 1_990_000;
-/** The most keys to look up at a time. They are one text, which has 2 MB at most. */
+/** The most keys to look up at a time. They are passed to SQLite as one JSON string, which may have 2 MB at most. */
 const maxKeys = 512;
-/** Returns the indexes of those commands in a list whose keys no table has. */
+/** Given a list of commands, returns the indexes of the commands whose idempotency keys are in neither table. */
 const unknownStatement = `SELECT json_group_array(e.key) AS found FROM json_each(?) AS e
   WHERE NOT EXISTS (SELECT 1 FROM kv_remembered AS r WHERE r.key = e.value ->> 2)
     AND NOT EXISTS (SELECT 1 FROM kv_session_commands AS c WHERE c.session = e.value ->> 0 AND c.key = e.value ->> 1)`;
@@ -106,8 +106,8 @@ export class Deduplicator {
 
   /**
    * Whether the leader may propose a line now. The store never refuses a line for lack of capacity. So the leader must
-   * know beforehand that it will replace no key which may still be repeated, even after the commands that are on their
-   * way.
+   * check beforehand that the line will not replace a key whose command may still be repeated, even after the commands
+   * in flight have been applied.
    */
   takesLines(timeMs: number): boolean {
     return this.table.hasCapacity(timeMs, fadingShare);

@@ -28,7 +28,7 @@ interface OldestRow extends SqlRow {
   bytes: number;
 }
 
-/** The approximate size of a row without its result. The index has the key, too. */
+/** The approximate size of a row without its result. It includes the copy of the key in the table's SQL index. */
 const rowBytes = 150;
 /**
  * The most that one command trims, so that applying it takes little time. It deletes no further row once the results
@@ -45,8 +45,8 @@ const emptyResults = "UPDATE kv_remembered SET result = x'' WHERE length(result)
 const columns = ["slot", "key", "time_ms", "fingerprint", "result"];
 
 /**
- * The result of an earlier command with this key, empty if it was deleted. `reused` if that command was a different
- * one. Undefined if the key is unknown.
+ * The outcome of looking up an idempotency key. It is the stored result of the earlier command, or empty bytes if that
+ * result was deleted. It is `reused` if a different command has used the key, and undefined if the key is unknown.
  */
 export type EarlierResult = Uint8Array | "reused" | undefined;
 
@@ -70,8 +70,8 @@ export interface IdempotencyLimits {
 
 /**
  * A ring of slots in the order in which commands took effect. A new command overwrites the oldest one. So the table and
- * the work of each command are bounded, and deletes, which are billed, are rare. A row whose window has passed counts
- * as deleted, wherever it still is.
+ * the work of each command are bounded, and deletes, which are billed, are rare. A row that is older than
+ * `idempotencyWindowMs` counts as deleted, even if it is still in the table.
  */
 export class IdempotencyTable {
   private readonly sql: Sql;
@@ -99,9 +99,9 @@ export class IdempotencyTable {
   }
 
   /**
-   * True unless the next command would replace one that may still be repeated.
+   * Whether the next command can be stored without replacing the key of a command that may still be repeated.
    *
-   * @param spareShare the part of the ring that other commands may replace before it
+   * @param spareShare the fraction of the ring that other commands may overwrite before that command is stored
    */
   hasCapacity(nowMs: number, spareShare = 0): boolean {
     const { sql, meta, limits } = this;
@@ -121,7 +121,8 @@ export class IdempotencyTable {
    */
   hasCapacityAfter(count: number, nowMs: number): boolean {
     const { sql, meta, limits } = this;
-    // The commands would meet their own slots. By the rules of 0.1.0 the ring is smallest.
+    // This many commands could wrap around the ring and overwrite each other. The comparison uses the smallest size of
+    // the ring, which is that under the rules of 0.1.0.
     if (count >= (limits.formerCommands ?? limits.commands)) return false;
     const next = meta.remembered + count;
     if (next < limits.commands) return true;

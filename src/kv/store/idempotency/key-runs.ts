@@ -27,13 +27,13 @@ interface NumberedReceipt extends Receipt {
 
 interface Run {
   readonly slot: number;
-  /** Encoded, the newest first. */
+  /** The encoded receipts of the run's keys, the newest first. */
   readonly receipts: Uint8Array;
 }
 
 /**
- * The most keys in a run. With this many plain puts, it fits into a page of the database. This number and the next two
- * are rules of the replicated state.
+ * The most keys in a run. A run of this many plain puts fits into one page of the database. This number and the next
+ * two are rules of the replicated state.
  */
 const keysPerRun = 32;
 /** The largest result in a run. Such results stay as long as their keys, outside the limit for the bytes of results. */
@@ -98,7 +98,10 @@ export class KeyRuns {
     return true;
   }
 
-  /** Called before rows are deleted. Moves the runs among them whose newest key has another slot, and is later than `afterMs`. */
+  /**
+   * Called before `rows` are deleted from the ring. If one of them is a run whose newest key has another slot and is
+   * later than `afterMs`, the run moves to that slot, and so survives the deletion.
+   */
   rescue(rows: readonly { readonly key: string }[], afterMs = Number.NEGATIVE_INFINITY): void {
     for (const { key } of rows) {
       const run = this.inRow(key);
@@ -109,7 +112,7 @@ export class KeyRuns {
     }
   }
 
-  /** Called at the end of each batch. */
+  /** Writes the runs that have grown. Called at the end of each batch of commands. */
   write(): void {
     for (const { slot, receipts } of this.unwritten.values()) {
       this.sql.exec("UPDATE kv_remembered SET fingerprint = ? WHERE slot = ?", receipts, slot);

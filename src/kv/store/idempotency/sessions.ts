@@ -30,13 +30,13 @@ interface Session {
   readonly id: string;
   readonly ttlMs: number;
   usedMs: number;
-  /** Null until the session is used on this node. */
+  /** The totals of the session's stored commands. Null until the session is used on this node. */
   stored: StoredCommands | null;
 }
 
 /**
- * What a session keeps of commands that are too old for the Worker to repeat: their number, and the bytes of their
- * results. A full store may delete those.
+ * A session's settled commands, which are too old for the Worker to repeat: their number, and the bytes of their
+ * results. A full store may delete these commands.
  */
 export interface SettledSession {
   readonly id: string;
@@ -103,7 +103,10 @@ export class Sessions {
   private readonly sql: AppendedRows;
   private readonly limits: SessionLimits;
   private readonly sessions: Map<string, Session>;
-  /** Undefined if it must be looked up. */
+  /**
+   * The cached time at which the next session expires. Null if there is no session, and undefined if it must be
+   * computed again.
+   */
   private earliest: number | null | undefined = undefined;
 
   constructor(sql: Sql, limits: SessionLimits) {

@@ -49,8 +49,8 @@ export const minTtlMs = 1000;
  */
 const firstChosenId = 2 ** 52;
 /**
- * The store chooses ids by counting up from a drawn offset, which is below this number. The rest up to 2^53 is more
- * than a group can ever use.
+ * The store chooses ids by counting up from `firstChosenId` plus a random offset, which is below this number. That
+ * leaves more ids below 2^53 than a group can ever use.
  */
 const drawnSequences = 4e15;
 /** How many keys are read at a time. */
@@ -64,9 +64,9 @@ const keysStatement = (condition: string): string => `SELECT json_group_array(le
     CAST(group_concat(key, '') AS BLOB) AS keys
   FROM (SELECT key FROM kv_lease_keys AS l WHERE lease = ? AND key >= ? AND key < ? ${condition} ORDER BY key LIMIT ?)`;
 /**
- * An SQL condition that leaves out the keys which a pending deletion has deleted. It reads only `kv_keys`. That also
- * suffices for keys whose latest change is in memory, because a key that is put again gets the row of its deletion
- * first.
+ * An SQL condition that leaves out the keys which a pending deletion has deleted. It reads only `kv_keys`, the table of
+ * the index, and not the changes that the index still has in memory. That suffices, because if a deleted key is put
+ * again, the row of its deletion is written first.
  */
 const isNotDeleted = (existing: string): string =>
   `AND NOT EXISTS (SELECT 1 FROM kv_keys AS k WHERE k.key = l.key AND k.version > 0 AND NOT (${existing}))`;

@@ -43,22 +43,31 @@ export class PastLeases {
     this.hasRows = this.findsRows();
   }
 
-  /** The lease of a row that exists. Null if it has none, or if it was replaced by earlier rules. */
+  /**
+   * Returns the terms of the lease of a row in the history. Returns null if the row has no lease, or if it was replaced
+   * under earlier rules, which did not keep leases.
+   */
   of({ position, lease }: KeyState, isReplaced: boolean): LeaseTerms | null {
     return isReplaced ? this.stored(position, lease) : termsOf(this.leases.find(lease));
   }
 
-  /** The same for a row that a pending deletion has replaced. */
+  /**
+   * Returns the terms of the lease of a row that a pending deletion has replaced, but whose delete row is not written
+   * yet.
+   */
   ofUnwritten({ lease }: Pick<KeyState, "lease">): LeaseTerms | null {
     return this.stored(pendingPosition, lease) ?? termsOf(this.leases.stored(lease));
   }
 
-  /** Call it before a row is replaced, while its lease exists. */
+  /** Stores the terms of a row's lease. Call it before the row is replaced, while the lease still exists. */
   keep(state: KeyState): void {
     if (this.isKeeping && state.lease !== noLease) this.insert([state.position], state.lease, this.of(state, false));
   }
 
-  /** The same before a pending deletion writes the rows that replace these. */
+  /**
+   * Stores the terms of the leases of several rows. Call it before a pending deletion writes the delete rows that
+   * replace them.
+   */
   keepUnwritten(states: readonly KeyState[]): void {
     if (!this.isKeeping) return;
     for (const [lease, sharing] of Map.groupBy(states, (state) => state.lease)) {
@@ -72,7 +81,7 @@ export class PastLeases {
     if (this.isKeeping) this.insert([pendingPosition], lease.id, termsOf(lease));
   }
 
-  /** Call it when no deletion is pending. */
+  /** Deletes the terms that `keepEnded` has stored. Call it when no deletion is pending. */
   releaseEnded(): void {
     this.delete([pendingPosition]);
   }

@@ -22,8 +22,9 @@ function authorAt(position: string): string {
 }
 
 /**
- * Given the positions of deleted rows, finds their runs that have no row left, each with the start of the next run. It
- * skips a run in which a pending deletion may still write rows.
+ * Given the positions of deleted rows, finds their runs that have no row left, each with the start of the next run. A
+ * large deletion reserves positions at once and writes its rows later (`PendingDeletions`), so the statement skips a
+ * run that may still get such rows.
  */
 const emptyRuns = `WITH touched AS (
     SELECT DISTINCT (SELECT a.position FROM kv_authors AS a WHERE a.position <= e.value
@@ -48,7 +49,7 @@ type Run = {
  * a store without named authors has none, and a single writer costs nothing.
  */
 export class Authors {
-  /** Converts the stamp of a row to its date. Only for queries. */
+  /** Converts the cluster time of a row to a date. Only queries may use it. */
   toWallMs: (timeMs: ClusterMs) => WallMs = (timeMs: number) => timeMs;
   private readonly sql: Sql;
   private readonly rows: Sql;
@@ -121,7 +122,9 @@ export class Authors {
     return this.last?.author ?? noAuthor;
   }
 
-  /** Whether a run has no row before this position. Compaction has deleted none that it has not checked. */
+  /**
+   * Whether a run has no row before this position. A run that the compaction has not reached yet still has its rows.
+   */
   private isEmpty(run: Run, position: number): boolean {
     if (run.position > this.meta.forgottenPosition) return false;
     const first = this.history.after(run.position - 1);

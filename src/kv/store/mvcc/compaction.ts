@@ -19,7 +19,7 @@ import type { StoreParts } from "../store-parts.ts";
 interface StepLimits {
   /** The most rows of the history that it checks. */
   readonly rows: number;
-  /** It deletes no further rows after so many bytes of values. */
+  /** Once the command has deleted this many bytes of values, it deletes no further rows. */
   readonly bytes: number;
 }
 
@@ -106,7 +106,10 @@ export class HistoryCompaction {
     this.compact(meta.revision);
   }
 
-  /** Skips to a revision. If no row follows the compacted revision, the skipped positions count as compacted. */
+  /**
+   * Raises the store's revision to `revision`, for a restore. If no row follows the compacted revision, the skipped
+   * positions count as compacted.
+   */
   raise(revision: number): boolean {
     const isRaised = raiseNumbers(this.parts.meta, revision, !this.parts.index.tables.isApart);
     this.lastCompacted = this.lastPosition();

@@ -8,12 +8,18 @@
 
 import type { KeyRange, KeyText } from "../../key-text.ts";
 
-/** Keys that are deleted if their newest rows are before a position. 0 for keys that no deletion covers. */
+/**
+ * A range in which a key counts as deleted if its newest row is before `position`. The position is 0 for a range that
+ * no deletion covers.
+ */
 export interface DeletedRange extends KeyRange {
   readonly position: number;
 }
 
-/** A later deletion deletes all that an earlier one has left of its range, so only the newest one matters for a key. */
+/**
+ * Maps ranges of keys to the position of the newest deletion that covers them. A later deletion also deletes every key
+ * in its range that an earlier one has left, so only the newest deletion matters for a key.
+ */
 export class DeletedRanges {
   /** In the order of the keys, without overlaps. */
   private ranges: DeletedRange[] = [];
@@ -60,7 +66,7 @@ export class DeletedRanges {
     }
   }
 
-  /** The last of the parts of a range that is not empty. */
+  /** Returns the last part that `partsOf` would yield. The range must not be empty. */
   lastPartOf({ from, to }: KeyRange): DeletedRange {
     const index = this.indexOf(to);
     const across = this.ranges[index];

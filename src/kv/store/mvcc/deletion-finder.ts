@@ -16,7 +16,7 @@ interface Target {
   readonly firstPosition: number;
 }
 
-/** It is valid until the deletions change. */
+/** A lookup structure for a list of pending deletions. It is valid only until that list changes. */
 export class DeletionFinder<Deletion extends Target> {
   private readonly byLease: ReadonlyMap<LeaseId | null, readonly Deletion[]>;
   /**

@@ -37,7 +37,7 @@ export interface PositionRow extends SqlRow {
   time_ms: number;
 }
 
-/** A row without its texts and value. `previous` is the position of the key's previous row, or 0. */
+/** A row without its content type, metadata and value. `previous` is the position of the key's previous row, or 0. */
 export interface Change {
   readonly state: KeyState;
   readonly previous: number;
@@ -100,9 +100,9 @@ const packedKeys = packedStatement("r.key");
 export type RowFacts = [number, number, number, LeaseId, number, number, string, string];
 
 const sizeColumns = "octet_length(key) + octet_length(content_type) + octet_length(metadata) + length(value)";
-/** The approximate size of a row without its texts, key and value. */
+/** The approximate size of a row without its key, value, content type and metadata. */
 export const rowFrameBytes = 48;
-/** Keys are not empty. */
+/** The size of the smallest row, whose key has one byte. */
 export const minRowBytes = rowFrameBytes + 1;
 
 /** Readers see the rows of a pending deletion as if they were written. */

@@ -15,20 +15,23 @@ import { type Content, type KeyState, noContent } from "./key-state.ts";
 import type { AnswerBudget } from "../sizes.ts";
 import { finish, lookUpWork, type Pace, type Steps, unpaced } from "../steps.ts";
 
-/** The approximate size of an item without its key, value and texts. */
+/** The approximate size of an item without its key, value, content type and metadata. */
 export const itemFrameBytes = 64;
 
 /** The most items and bytes to read at a time. */
 const maxChunkItems = 256;
 const maxChunkBytes = 1024 * 1024;
 
-/** The size of an item as far as its state shows it. */
+/**
+ * The part of an item's size that is known from its state, which is everything but the content type and the metadata.
+ */
 export function knownBytes({ key, valueBytes }: KeyState, withValue: boolean): number {
   return itemFrameBytes + key.length + (withValue ? valueBytes : 0);
 }
 
 /**
- * Reads items in the order of their states. Stops and exceeds the budget when the items would be larger than it allows.
+ * Reads the items of `states` in their order, without a pause. If they are larger than `budget` allows, it marks the
+ * budget as exceeded and returns no items.
  */
 export function readItems(
   history: History,
@@ -39,13 +42,20 @@ export function readItems(
   return finish(itemSteps({ history, pace: unpaced() }, states, withValues, budget));
 }
 
-/** The sources of items. With `authors`, they have their `update`. */
+/** What `itemSteps` reads items from. */
 export interface ItemSource {
   readonly history: History;
+  /** Counts the work of the read, and decides when the read pauses. */
   readonly pace: Pace;
+  /** If present, each item gets an `update`: the time and the author of its last change. */
   readonly authors?: Pick<Authors, "updatesAt">;
 }
 
+/**
+ * Like `readItems`, but as a generator, so that a long read does not block the node. It reads the items in chunks, and
+ * reports the work of each chunk to `pace`. When that work adds up to a full step, it yields, and its caller can let
+ * other events run.
+ */
 export function* itemSteps(
   { history, pace, authors }: ItemSource,
   states: readonly KeyState[],
@@ -75,6 +85,10 @@ export function* itemSteps(
   return items;
 }
 
+/**
+ * Divides `states` into chunks of at most `maxItems`. With values, a chunk of several items also stays within
+ * `maxChunkBytes`.
+ */
 export function* chunks(states: readonly KeyState[], withValues: boolean, maxItems: number): Generator<KeyState[]> {
   let chunk: KeyState[] = [];
   let bytes = 0;

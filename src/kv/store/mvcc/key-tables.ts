@@ -52,7 +52,7 @@ const mergeInto = (table: Table): string => `INSERT INTO ${table} (${keyColumns}
     lease = excluded.lease, value_bytes = excluded.value_bytes`;
 const removeFrom = (table: Table): string => `DELETE FROM ${table}
   WHERE key IN (SELECT r.key FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value)`;
-/** The positions among some whose rows are still the newest ones of their keys in `kv_keys`. */
+/** Given a list of positions, returns each one that is still the newest position of its key in `kv_keys`. */
 const unmovedStatement = `SELECT k.position FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value
   CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position`;
 
@@ -63,7 +63,7 @@ const maxNamedKeys = 256;
  * for this few rows the copies fit into memory.
  */
 const mergedTogether = 14;
-/** A step of the conversion looks at so many rows of the history for each one that it may move. */
+/** A step of the conversion checks this many rows of the history for each row that it may move. */
 const checkedPerMoved = 4;
 
 /** How much one step of the conversion moves. */
@@ -84,7 +84,10 @@ export interface MoveLimits {
 export class KeyTables {
   private readonly sql: AppendedRows;
   private readonly meta: Meta;
-  /** Keys that were deleted up to this position can be in `kv_keys`. Null before `liveRules`, when all of them are. */
+  /**
+   * A key that was deleted at or before this position can still be in `kv_keys`. Null before `liveRules`, when all
+   * deleted keys are there.
+   */
   private unmoved: number | null;
   private isStopped: boolean;
 
@@ -111,7 +114,10 @@ export class KeyTables {
     return this.unmoved === null || this.unmoved > this.meta.forgottenPosition;
   }
 
-  /** All nodes call it with the same command, because digests include the version of the tables. */
+  /**
+   * Starts the conversion. All nodes call it for the same command, because it raises the version of the tables, which
+   * is part of the digests that nodes compare.
+   */
   beginConversion(): void {
     const { sql, meta } = this;
     this.unmoved = meta.sizeBytes === 0 ? 0 : meta.lastPosition;

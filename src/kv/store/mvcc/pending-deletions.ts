@@ -24,7 +24,7 @@ import { pendingVersion } from "../schema.ts";
 
 /** The keys that a deletion deletes: those of a range, or of a lease. */
 export interface DeletionTarget {
-  /** All keys for the deletion of a lease. */
+  /** For the deletion of a lease, this range covers all keys. */
   readonly range: KeyRange;
   readonly lease: LeaseId | null;
 }
@@ -40,9 +40,10 @@ export interface PendingDeletion extends DeletionTarget {
   readonly firstPosition: number;
   readonly lastPosition: number;
   /**
-   * The starts of the blocks into which the unwritten keys and their positions are divided. They are found only as far
-   * as readers have needed them, because to find all takes as long as to count the keys. No later write makes a start
-   * wrong. But the key of a row that is already written can be in another block than its position.
+   * The unwritten keys and their reserved positions are divided into blocks, and these are the starts of the blocks. A
+   * start is computed only when a reader needs it, because computing all of them takes as long as counting the keys. A
+   * start stays valid after later writes. But once a row is written, its key and its position can lie in different
+   * blocks.
    */
   readonly starts: BlockStart[];
 }
@@ -111,7 +112,7 @@ export class PendingDeletions {
   /** In the order of their positions. */
   private readonly pending: PendingDeletion[] = [];
   private readonly ranges = new DeletedRanges();
-  /** Null after a change of the deletions. */
+  /** Finds the deletion that matches a key. Null after a change of the deletions, until it is needed again. */
   private finder: DeletionFinder<PendingDeletion> | null = null;
   /** How many of the deletions are those of leases. */
   private ofLeases = 0;

@@ -45,7 +45,10 @@ export class KeyHistory {
     this.parts = parts;
   }
 
-  /** The page is limited so that all values fit into an answer. */
+  /**
+   * Reads one page of a key's revisions, the newest first. The page is limited so that all its values fit into an
+   * answer. The generator yields wherever the node may pause the read.
+   */
   *page({ key, before, limit, withValues }: HistoryQuery, reading: Reading, budget: AnswerBudget): Steps<HistoryPage> {
     const newest = this.parts.index.newest(latin1FromBytes(key));
     // A deletion before the compacted revision is gone, and so are all earlier changes of its key.
@@ -54,7 +57,8 @@ export class KeyHistory {
     }
     const until = before <= 0 ? Number.POSITIVE_INFINITY : before;
     const { authors } = this.parts;
-    // Without `withUpdates` the times are stamps, which the Worker compares with the cluster time.
+    // Without `withUpdates`, the times are not converted to dates, because the Worker compares them with the cluster
+    // time.
     const convert = reading.withUpdates ? authors.toWallMs : (timeMs: number) => timeMs;
     const unwritten = newest.modRevision < until ? this.unwritten(newest, convert) : [];
     const most = Math.min(limit, maxPageItems) - unwritten.length;

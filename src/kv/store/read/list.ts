@@ -24,7 +24,11 @@ export interface ListPage {
   readonly next: Uint8Array | null;
 }
 
-/** Does not read the values. The page is limited so that all of them fit into an answer. */
+/**
+ * Finds the keys and common prefixes of one page, without reading the values. The page is limited so that all its
+ * values fit into an answer. The generator yields when `source.pace` has counted enough work for one step, so that the
+ * node can handle other events.
+ */
 export function* pageSteps(source: Source, query: ListQuery): Steps<ListPage> {
   const limit = Math.min(query.limit, maxPageItems);
   const states: KeyState[] = [];

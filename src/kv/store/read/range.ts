@@ -38,7 +38,10 @@ interface Selection {
   readonly matching: number;
 }
 
-/** The sources of keys and values for a read, and its pace. */
+/**
+ * What a range is read from: `view` has the states of the keys, and `history` their values. `pace` counts the work, and
+ * decides when a query pauses.
+ */
 export interface Source {
   readonly history: History;
   readonly view: KeyView;
@@ -46,13 +49,13 @@ export interface Source {
   /** Counts the keys of a range and selects the first ones by a selector, in SQL. Without it each key is read. */
   readonly parts?: (range: KeyRange, selector: Selector | null) => Iterable<SelectedPart>;
   /**
-   * Whether the budget counts as exceeded only if the final result does not fit. Otherwise that can also depend on
-   * where the `parts` end.
+   * If true, the budget counts as exceeded only if the final result does not fit. Otherwise the outcome can also depend
+   * on where `parts` divides the range.
    */
   readonly isExact?: boolean;
   /**
-   * How many bytes of items a sort by value may retain beside the budget. Missing for a command, which retains nothing
-   * beside it.
+   * How many bytes of items a sort by value may retain in addition to the `AnswerBudget`. Missing for a command, whose
+   * sort must fit into that budget.
    */
   readonly sortBytes?: number;
   /** Counts the heap that the query retains between its steps. Missing for a command, which does not pause. */
@@ -71,7 +74,7 @@ export class RangeMemory {
     return this.itemBytes + this.openBytes;
   }
 
-  /** Ends a range. */
+  /** Records that the open range is finished, with this many items and this much heap. */
   add(items: number, bytes: number): void {
     this.items += items;
     this.itemBytes += bytes;
@@ -94,8 +97,8 @@ const maxPlainItems = 1000;
 /** How many items are read before they are packed. */
 const packedTogether = 256;
 /**
- * A sort by value with a limit gathers surplus items before it sorts and drops them. It does so when the surplus
- * reaches the limit, or this number.
+ * A sort by value with a limit gathers more items than it returns, and from time to time sorts them and drops the
+ * surplus. It does so when the surplus is as large as the range's limit, or reaches this number.
  */
 const maxSurplusItems = 16_384;
 

@@ -24,7 +24,9 @@ const maxChunkBytes = 1024 * 1024;
 const maxPlainItems = 16;
 
 export class UnreadItems {
-  /** Belongs to the result, which is complete when `isRead` is true. */
+  /**
+   * The list that the transaction's result refers to. `readNext` fills it, and it is complete when `isRead` is true.
+   */
   readonly items: readonly Item[];
   private readonly list: ItemList;
   private taken = 0;
@@ -64,7 +66,7 @@ export class UnreadItems {
     return this.taken === this.size;
   }
 
-  /** The work of reading them, in scanned keys. */
+  /** The work of reading all items, in units of one scanned key. */
   get work(): number {
     return this.parts.reduce((sum, part) => sum + (isRow(part) ? workOf(part) : 0), 0);
   }

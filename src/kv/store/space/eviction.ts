@@ -19,16 +19,19 @@ const share = 1 / 4;
 /** Below this number of old revisions, a full store also gives up what it remembers of commands. */
 const fewRevisions = 100;
 /**
- * If the remembered commands take less than this part of the keys and values, they stay. Only a deletion of keys frees
- * space then.
+ * If the stored idempotency keys and results take less than this fraction of the size of the keys and values, the store
+ * keeps them. Only a deletion of keys frees space then.
  */
 const smallPart = 1 / 8;
 
 /** The approximate size of a session, and of one of its commands without the result. */
 const sessionRowBytes = 150;
-/** How much of sessions one command trims, so that no turn takes long. */
+/** The most that one `trimSessions` command covers, so that no turn takes long. */
 const trimLimits = { sessions: 256, commands: 2048, bytes: 4 * 1024 * 1024 } as const;
-/** Sessions that take less do not end, because that would not help even the smallest store. */
+/**
+ * Idle sessions are ended only if they take more than this together. Freeing less would not help even the smallest
+ * store.
+ */
 const minEndedBytes = 256 * 1024;
 /** Checking the sessions reads all their commands, so a full store does not do it for each refusal. */
 const sessionsPauseMs = 1000;
@@ -67,7 +70,10 @@ export class SpareData {
     return this.compaction.canReclaim ? { kind: "reclaim" } : this.ofSessions(timeMs);
   }
 
-  /** Whether a full store has to free rows before a timer command writes those of many deletions. */
+  /**
+   * Whether a full store has to free space before the next timer command, because that command would write many delete
+   * rows to the history.
+   */
   comesBeforeTimer({ timeMs, rules }: LeaderView): boolean {
     const { compaction } = this;
     const { pending, leases } = this.parts;
@@ -77,7 +83,10 @@ export class SpareData {
     return !pending.isEmpty || keysOfEnded() >= fewKeys;
   }
 
-  /** Results go first. Unused sessions end only if their keys alone take much space. */
+  /**
+   * Returns a command that frees the space of sessions, or null. Their stored results are deleted first. Idle sessions
+   * are ended only if their idempotency keys alone take much space.
+   */
   private ofSessions(nowMs: number): CommandBody | null {
     if (nowMs < this.nextSessionsMs) return null;
     const body = this.findInSessions(nowMs);

@@ -46,7 +46,7 @@ import { partsOf } from "../txn/txn-work.ts";
 import { findWaiter } from "../lease/waiters.ts";
 import { maxDeletedKeyBytes } from "../mvcc/writer.ts";
 
-/** The effect of a command if it is the next one. */
+/** The estimated effect of a command on the storage, in bytes, if it is applied next. */
 interface Forecast {
   /** The rows of its puts, leases and sessions. */
   readonly putBytes: number;
@@ -78,7 +78,10 @@ const renewalBytes = 32;
 /** The result of a command or an operation, without items. */
 const resultBytes = 64;
 const maxTextBytes = maxContentTypeLength + maxMetadataBytes;
-/** A remembered result of this size is not worth a refusal. */
+/**
+ * The store keeps the result of a command with an idempotency key. A result this small is no reason to refuse the
+ * command.
+ */
 const smallResultBytes = 8192;
 /**
  * A deletion with an idempotency key stores its result, which takes space. In a nearly full store, that result may take
@@ -92,13 +95,13 @@ const sampledKeys = 512;
 /** The most rows of the history that `reclaimableBytes` reads. */
 const maxRows = 1024;
 /**
- * While a node sends a snapshot, it keeps copies of the rows that change. This is the most that those of one key take,
- * in the history and in two indexes, beyond the pages that their deletion frees.
+ * While a node sends a snapshot, it keeps copies of the rows that change. A key has rows in the history and in two
+ * indexes. This is the most space that their copies take, beyond the pages that the deletion of the rows frees.
  */
 const copiedKeyBytes = 3 * indexRowBytes(maxKeyBytes);
 /** A copy can take this multiple of its row, if the row just exceeds what a page of an index holds. */
 const worstCopy = 5;
-/** The copies of the remembered results that one command deletes. */
+/** The space for such copies of the stored results that one command deletes. */
 const copiedResultBytes = 16 * 1024 * 1024;
 
 const rememberedAdvice =

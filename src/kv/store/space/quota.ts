@@ -13,8 +13,8 @@ const units = ["keys", "bytes"] as const;
 const ofStore = { leases: maxLeases, sessions: maxSessions } as const;
 
 /**
- * Refuses writes that enlarge what a quota limits beyond the limit. Other writes are allowed even beyond it, so that a
- * client can always free space.
+ * Refuses a transaction that increases the number of keys or bytes under the quota's prefixes to more than the limit. A
+ * transaction that does not increase the usage is allowed even above the limit, so that a client can always free space.
  */
 export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: Quota): StoreRefusal | null {
   const { puts, deletions } = changesOf(effects);
@@ -29,7 +29,7 @@ export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: 
   return exceeded(used, sum(added, freed, -1), quota);
 }
 
-/** Whether no writes can exceed the quota if they add at most this much together. */
+/** Whether writes that add at most `added` together are certain to stay within the quota. */
 export function fitsQuota(usages: Usages, added: Usage, quota: Quota): boolean {
   return exceeded(usageOf(usages, quota.prefixes), added, quota) === null;
 }

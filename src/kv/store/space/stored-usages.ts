@@ -12,7 +12,10 @@ import { usedBytesOf } from "../sizes.ts";
 
 export interface Usage {
   readonly keys: number;
-  /** Of keys and values, and of types and metadata that take more than `maxFreeBytes`. */
+  /**
+   * The size of the keys and their values. A key's content type and metadata count too if they take more than
+   * `maxFreeBytes`.
+   */
   readonly bytes: number;
 }
 
@@ -30,7 +33,7 @@ export class StoredUsages {
   private readonly sql: Sql;
   private readonly meta: Meta;
   private readonly maxLaterRows: number;
-  /** Null without a row. */
+  /** The position of the history at which the row was written. Null if there is no row. */
   private position: number | null = null;
 
   /** @param maxLaterRows how far the row may be behind the history */
@@ -83,7 +86,7 @@ export class StoredUsages {
   }
 }
 
-/** At least what a prefix takes in the row. */
+/** An upper bound for the bytes that a prefix takes in the row. */
 export function storedBytesOf(prefix: KeyText): number {
   return 2 * JSON.stringify(prefix).length + 24;
 }

@@ -32,8 +32,8 @@ const maxPrefixBytes = 256;
 /** The usage of a prefix with fewer keys than this is not stored, but counted again after a start. */
 const fewKeys = 64;
 /**
- * The stored usages are written again when the history has grown by this many rows. A start reads two rows for each of
- * those, and a written row costs as much as a thousand read ones.
+ * The stored usages are written again when the history has grown by this many rows. A node that starts reads two rows
+ * for each row that the history has gained since, and a written row costs as much as a thousand read ones.
  */
 const maxLaterRows = 128;
 /** The most that the stored usages take, which is enough for about 8,000 prefixes of twenty characters. */
@@ -48,14 +48,17 @@ export class Usages {
   cachedBytes = 0;
   private readonly sql: Sql;
   private readonly index: KeyIndex;
-  /** In the order of their use, the latest last. */
+  /** The cached usages by prefix, the most recently used last. */
   private readonly known = new Map<KeyText, Usage>();
   /** How many known prefixes have each length. */
   private readonly lengths = new Map<number, number>();
 
   private readonly row: StoredUsages;
   private readonly minStoredKeys: number;
-  /** The known prefixes that belong in the row, and what they take there. Null until it is read. */
+  /**
+   * The cached prefixes whose usages are also stored in `row`, and the bytes that they take there. Null until the row
+   * has been read.
+   */
   private stored: { readonly prefixes: Set<KeyText>; bytes: number } | null = null;
   /** Whether the row and the history after it no longer give the usages of these prefixes. */
   private isOutdated = false;
@@ -116,7 +119,10 @@ export class Usages {
     return usage;
   }
 
-  /** The number of keys in a range. That of a short prefix is known after the first time, unless it takes long to find. */
+  /**
+   * The number of keys in a range. If the range is a short prefix with fewer than `maxCounted` keys, its usage is
+   * cached for later calls.
+   */
   count(range: KeyRange): number {
     const isPrefix = range.from > firstKey && range.from.length <= maxPrefixBytes && range.to === prefixEnd(range.from);
     const known = isPrefix ? this.known.get(range.from) : undefined;

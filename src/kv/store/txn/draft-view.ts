@@ -13,7 +13,10 @@ import type { Selector } from "../mvcc/selection.ts";
 import type { StoreParts } from "../store-parts.ts";
 import type { Usages } from "../space/usage.ts";
 
-/** `refuseTxn` refuses transactions that put a key twice, or put it after its deletion. */
+/**
+ * The view need not handle a key that is put twice, or put after its deletion, because `refuseTxn` refuses such
+ * transactions.
+ */
 export class DraftView implements KeyView {
   private readonly below: KeyView;
   private readonly usages: Usages;
@@ -98,7 +101,10 @@ export class DraftView implements KeyView {
     if (start < to) yield { from: start, to };
   }
 
-  /** The store does not change while a transaction is planned. */
+  /**
+   * Counts the keys of a range in the store itself. The count is cached, because the store does not change while a
+   * transaction is planned.
+   */
   private countBelow(range: KeyRange): number {
     const name = JSON.stringify([range.from, range.to]);
     const count = this.counts.get(name) ?? this.usages.count(range);

@@ -24,18 +24,21 @@ import {
 
 /** A condition for a key, as SQL that ends with a parameter, and for a state in memory. */
 export interface Condition {
-  /** Of a row `k` of `kv_keys`, and with values also of its row `r` in `kv_revisions`. */
+  /**
+   * The SQL, which refers to a row `k` of `kv_keys`. If `withValues` is true, it may also refer to the key's row `r` in
+   * `kv_revisions`.
+   */
   readonly sql: string;
   readonly withValues: boolean;
   readonly operand: number | string | Uint8Array;
-  /** Not used with values. */
+  /** Tests a state in memory. It is not used if `withValues` is true. */
   readonly isMet: (state: KeyState) => boolean;
 }
 
 /** How the sizes of rows are measured. */
 interface RowSizes {
   readonly withValues: boolean;
-  /** False to count the characters of texts. */
+  /** Whether the content type and the metadata are measured in bytes. If false, their characters are counted. */
   readonly inBytes: boolean;
 }
 
@@ -64,8 +67,9 @@ export class PresentKeys {
   }
 
   /**
-   * The first keys by a selector, for one part of a range after the other, each in any order. The states in `drafts`
-   * replace those of the same keys.
+   * For each part of a range in turn, yields the first keys by the filters and the order of `selector`. The states of a
+   * part are in any order. `drafts` has the states that the transaction has put so far, which replace the stored states
+   * of those keys.
    */
   *select(range: KeyRange, selector: Selector, drafts: readonly KeyState[]): Generator<readonly KeyState[], void> {
     const drafted = new Set(drafts.map(({ key }) => key));

@@ -26,6 +26,7 @@ import { slicesOf } from "../read/slices.ts";
 import { finish, lookUpWork, type Steps, unpaced } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
 
+/** An operation other than a nested transaction. It is unrelated to `Steps`, the type of generators that can pause. */
 export type Step = Exclude<Operation, TxnOperation>;
 
 /** The selected operations of a transaction. `succeeded` is the result of its compares. */
@@ -40,7 +41,12 @@ export function choosePath({ history, index, present }: StoreParts, txn: TxnOper
   return finish(pathSteps({ history, view: index, pace: unpaced() }, txn, present));
 }
 
-/** @param present compares many keys at once if the state is the present one, and no step may end in between */
+/**
+ * Like `choosePath`, but as a generator, which yields wherever a query may pause.
+ *
+ * @param present evaluates the compare of a range at once, in SQL. Pass it only if `source` has the present state, and
+ * the caller does not pause
+ */
 export function* pathSteps(source: Source, txn: TxnOperation, present: PresentKeys | null = null): Steps<Path> {
   const { compares, success, failure } = txn;
   let succeeded = true;

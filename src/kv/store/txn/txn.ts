@@ -78,9 +78,15 @@ export function planTxn(
   maxAnswerBytes: number,
   { rules, origin }: Pick<CommandContext, "rules" | "origin">,
 ): TxnPlan | StoreRefusal {
+  // `rules` is the version of the store's behaviour that the log entry names. From `exactLimits` on, the limits of a
+  // transaction are measured exactly, so that no outcome depends on when a node has merged its index.
   const isExact = supports(rules, "exactLimits");
-  // A write of one key normally needs no check of its work. But counting for a quota can take one pass over the keys,
-  // and a put of a key that a pending deletion has deleted can take another.
+  // A command can't pause, so `TxnWork` refuses a transaction that would read too many keys. It checks once before the
+  // compares are evaluated, and once for the operations that they select, the path.
+  //
+  // A plain operation on one key skips these checks, unless it may scan many keys twice. One scan counts the keys for a
+  // quota. The other is needed to put a key that a large deletion has deleted, while that deletion's rows are still
+  // being written (`parts.pending`).
   const mayPassTwice = isExact && (origin?.quota ?? null) !== null && !parts.pending.isEmpty;
   const isPlain = isOneKey(txn) && !mayPassTwice;
   const invalid = (isExact && !isPlain ? refuseShape(txn, parts.maxReadKeys) : null) ?? refuseTxn(txn);
