@@ -25,7 +25,10 @@ export interface CheckedNode {
 }
 
 export class InvariantChecker {
-  /** If this returns instead of throwing, the checks go on, and so show what follows from a violation. */
+  /**
+   * Called for each violation, and throws it by default. If a replacement returns instead, the checks go on, and so
+   * show the consequences of the violation.
+   */
   onViolation: (violation: Violation) => void = (violation) => {
     throw violation;
   };
@@ -35,7 +38,10 @@ export class InvariantChecker {
   private readonly commitTerms: number[] = [];
   readonly elections = new Elections();
   private readonly logs = new LogMatching();
-  /** Stands for the storage of each node, which is never lost here. */
+  /**
+   * An object for each node that identifies its storage to `Elections`. It is never replaced, because no node loses its
+   * storage here.
+   */
   private readonly storages = new Map<NodeId, object>();
   private readonly seen = new Map<NodeId, { raft: unknown; applied: number; commitIndex: number; reads: number }>();
   private readonly reads = new Map<number, number>();

@@ -23,7 +23,7 @@ export class Host {
   raft: Raft;
   nowMs: number;
   down = false;
-  /** All messages that were sent, unless a network takes them. */
+  /** All messages that this node has sent. It stays empty if a network has replaced `send`. */
   sent: Message[] = [];
   readonly reads: ConfirmedRead[] = [];
   send: (message: Message) => void = (message) => void this.sent.push(message);
@@ -73,7 +73,7 @@ export class Host {
     this.disk.compactTo(index);
   }
 
-  /** If the node crashes in here, the rest of the turn is lost. */
+  /** Writes a `Ready` to the disk. If a subclass crashes the node in this method, the rest of the turn is lost. */
   protected save(ready: Ready): void {
     this.disk.save(ready);
   }

@@ -38,7 +38,10 @@ export class Network<Node extends Host> {
     return result;
   }
 
-  /** Returns the context of a new read. The checker expects it to see all that is committed by now. */
+  /**
+   * Returns the context of a new read, which is the number that identifies it. The checker expects the read to see all
+   * that is committed by now.
+   */
   beginRead(): number {
     this.contexts += 1;
     this.witness.readBegins(this.contexts);

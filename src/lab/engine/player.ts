@@ -14,10 +14,13 @@ import { Disk } from "./disk.ts";
 import { Host } from "./host.ts";
 import type { RealTime } from "./real-time.ts";
 
-/** Without real time, scenarios count ticks: a heartbeat is one, the shortest election timeout three. */
+/**
+ * The length of a tick, the unit of time of a scenario without `real-time`. The heartbeat interval is one tick, and the
+ * shortest election timeout is three.
+ */
 export const tickMs = 1001;
 const electionMinMs = 3000;
-/** So long that no election starts unless a scenario sets its timeout. */
+/** The election timeout of a node for which the scenario has not set one. It is long enough that no election starts. */
 const unsetTimeoutTicks = 5;
 
 export type NodeOptions = Partial<

@@ -50,7 +50,10 @@ export interface Audience {
 }
 
 export class ScenarioGroup {
-  /** The rule that all nodes break from now on. */
+  /**
+   * The rule of Raft that all nodes deliberately break from now on, to show the resulting harm. Null if they keep all
+   * rules.
+   */
   brokenRule: BrokenRule | null = null;
   private cluster = new Network<Player>();
   private readonly audience: Audience | null;
@@ -63,7 +66,7 @@ export class ScenarioGroup {
     if (audience?.violated !== undefined) this.cluster.witness.onViolation = (found) => audience.violated?.(found);
   }
 
-  /** Discards all nodes and messages, so that a story can go on with another group. */
+  /** Discards all nodes and messages, so that a scenario can go on with another group. */
   startOver(): void {
     const { onViolation } = this.cluster.witness;
     this.cluster = new Network<Player>();

@@ -84,8 +84,8 @@ function logChanges(before: Look, after: Look): string[] {
 }
 
 /**
- * Prints the logs side by side, as in the paper's figures: one column an index, with the terms, uncommitted in
- * brackets.
+ * Formats the logs as a table, as in the figures of the Raft paper. Each node has a row, and each index a column. A
+ * cell shows the term of the entry, in parentheses if it is not committed.
  */
 export function logTable(stage: ScenarioGroup, ids: readonly NodeId[]): readonly string[] {
   const looks = ids.map((id) => ({ id, ...stage.look(id) }));

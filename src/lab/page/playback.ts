@@ -22,7 +22,7 @@ export interface Playback {
   readonly scene: Scene;
   readonly isPlaying: boolean;
   readonly speed: number;
-  /** Shows another plan. Time goes on running if it did. */
+  /** Shows another plan. If the page is playing, it keeps playing. */
   readonly show: (plan: Plan, notice?: string) => void;
   /** Plays the film of the step from its start. */
   readonly replay: () => void;
@@ -46,7 +46,7 @@ export function usePlayback(stories: readonly Story[]): Playback {
   const [isPlaying, setPlaying] = useState(false);
   const [speed, setSpeed] = useState(1);
   const [filmMs, setFilmMs] = useState<number | null>(null);
-  // A frame and a click can both come before the next render.
+  // An animation frame and a click can both come before the next render, so each reads the newest state from this ref.
   const latest = useRef(shown);
   const update = (next: Shown): void => {
     setFilmMs(null);
@@ -87,7 +87,8 @@ export function usePlayback(stories: readonly Story[]): Playback {
     if (!isPlaying && !shown.isFromAddress) writeAddress();
   }, [shown, isPlaying]);
 
-  // A plain effect ends only after the next frame, which would move a paused run on.
+  // This is a layout effect, because a plain effect is cleaned up only after the next frame, and that frame would
+  // advance a paused run.
   useLayoutEffect(() => {
     if (!isPlaying) return;
     const stop = eachFrame(speed, (passedMs) => {

@@ -18,7 +18,10 @@ const meanings: Partial<Record<Rule, string>> = {
   "linearizable reads": "a read sees every write that was committed before it began",
 };
 
-/** Of several leaders, the selected one shows its indexes, or else that of the latest term. */
+/**
+ * Shows the logs of all nodes, with a leader's match index and next index for each follower. If there are several
+ * leaders, it uses the selected one, or else the leader of the latest term.
+ */
 export function GroupLogs({ scene: { nodes }, shows, selected }: SceneOptions): VNode {
   const leaders = nodes.filter(({ followers }) => followers.size > 0).toSorted((one, other) => other.term - one.term);
   const leader = shows("match") ? (leaders.find(({ id }) => id === selected) ?? leaders[0]) : undefined;
@@ -49,7 +52,10 @@ function rowOf({ id, state, firstIndex, commitIndex, entries }: NodeView, leader
   return { id, state, isDown: state === "down", firstIndex, lastIndex, commitIndex, cellAt, progress };
 }
 
-/** Lists the latest requests, and each one that a broken rule has harmed. */
+/**
+ * Lists the latest requests of clients. It also lists every lost write and stale read, which occur when the nodes are
+ * set to break a rule of Raft.
+ */
 export function Clients({ scene: { requests: all } }: { readonly scene: Scene }): VNode {
   return (
     <ul class="requests" aria-label="Requests of clients">

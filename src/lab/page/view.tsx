@@ -44,7 +44,8 @@ export function Laboratory({ stories }: { readonly stories: readonly Story[] }):
       const { key, target, altKey, metaKey } = event;
       if (altKey || metaKey || (target instanceof Element && target.matches("[type=range], pre"))) return;
       if (key !== "ArrowRight" && key !== "ArrowLeft") return;
-      // A list that has the focus would change its choice. It still does so for the arrows up and down.
+      // Otherwise the key would also change the choice of a focused drop-down list. The up and down arrows still do
+      // that.
       event.preventDefault();
       jump(key === "ArrowRight" ? run.next : run.previous);
     };

@@ -14,9 +14,13 @@ const heartbeatTravelMs = 500;
 const gapMs = 110;
 /** Simulated time passes at its own speed, but no longer than this between two events. */
 const maxSilenceMs = 1500;
-/** The part of its way after which a message is lost. */
+/**
+ * The progress at which a lost message disappears. Progress is the fraction of the way from sender to receiver, from 0
+ * to 1.
+ */
 export const lossProgress = 0.6;
 
+/** The movement of one message through the film. Its `trip` is the message as a scene draws it. */
 interface Journey {
   readonly trip: Trip;
   readonly startMs: number;

@@ -18,9 +18,11 @@ export interface Action {
 
 export interface Plan {
   readonly story: string;
-  /** Draws the timeouts and delays of free play. The other stories have their own. */
+  /** The seed for the random timeouts and delays of free play. The other stories have their own seeds. */
   readonly seed: number;
-  /** Whether the story's rule is broken from the start. */
+  /**
+   * A story can demonstrate one rule of Raft. This is true if the nodes deliberately break that rule from the start.
+   */
   readonly isBroken: boolean;
   /** The last step of the story that is played, from 0. */
   readonly step: number;
@@ -39,7 +41,7 @@ export function startOf(story: string, seed = 1): Plan {
   return { story, seed, isBroken: false, step: 0, atMs: null, actions: [] };
 }
 
-/** Returns the stories of the files, and those of free play. */
+/** Returns the given stories, followed by a story of free play for each size of group. */
 export function withFreePlay(stories: readonly Story[], seed: number): readonly Story[] {
   return [...stories, ...freeSizes.map((size) => freePlay(size, seed))];
 }
@@ -54,7 +56,10 @@ export function linkOf({ story, seed, isBroken, step, atMs, actions }: Plan): st
   return fields.toString();
 }
 
-/** A link is text from elsewhere, so it may hold only what the page's controls can do. */
+/**
+ * The forms of the actions that a link may contain. A link is untrusted input, so it may hold only what the page's
+ * controls can do.
+ */
 const actionForms = [
   /^(?:campaign|crash|restart|read) \w{1,3}$/,
   /^(?:propose|add-member|remove-member) \w{1,3} \w{1,4}$/,

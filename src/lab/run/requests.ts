@@ -10,7 +10,7 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { ScenarioGroup } from "../engine/scenario-group.ts";
 import { commandText } from "../engine/wording.ts";
 
-/** The names of the clients. No node has one, because their names have at most three characters. */
+/** The names of the clients. They can't collide with the names of nodes, which have at most three characters. */
 export const clients = ["client", "client 2"] as const;
 
 export interface ClientRequest {
@@ -73,7 +73,7 @@ export class Requests {
     this.all.push(write);
   }
 
-  /** A name that no accepted write has. */
+  /** The data for the visitor's next write, such as `w3`. No accepted write has it yet. */
   get nextName(): string {
     return `w${this.writes.filter(({ data }) => data.startsWith("w")).length + 1}`;
   }

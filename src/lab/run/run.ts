@@ -106,7 +106,10 @@ export class Run implements Audience {
     return { ...plan, atMs: Math.max(0, earlierMs - this.takeoverMs) };
   }
 
-  /** Returns the plan in which the visitor does this now. It replaces the actions that had been planned for later. */
+  /**
+   * Returns the plan in which the visitor performs these commands now. They replace the actions that had been planned
+   * for later.
+   */
   with(...commands: string[]): Plan {
     const atMs = this.plan.atMs ?? 0;
     return { ...this.plan, atMs, actions: [...this.performed, ...commands.map((command) => ({ atMs, command }))] };
@@ -121,7 +124,10 @@ export class Run implements Audience {
     };
   }
 
-  /** Whether the picture may show the thing with this name. A lesson has to introduce it first. */
+  /**
+   * Whether the picture may show the concept with this name, such as "log". An introductory story, called a lesson,
+   * hides a concept until one of its captions has introduced the word.
+   */
   readonly shows = (word: string): boolean => {
     const { story, plan } = this;
     if (!story.isLesson || plan.atMs !== null) return true;

@@ -17,7 +17,10 @@ import { type ClientRequest, valueOf } from "./requests.ts";
 
 export interface NodeView extends Look {
   readonly id: NodeId;
-  /** The role or fault, in a word. Membership is as the node itself knows it. */
+  /**
+   * The node's role in a word, or `down`, `learner` or `outside`. The last two follow from the node's own view of the
+   * membership.
+   */
   readonly state: string;
   /** The last write that the node has applied. */
   readonly value: string | null;

@@ -13,7 +13,10 @@ export interface Step {
   readonly chapter: string;
   /** A short text on what happens and why. A word that it introduces stands between asterisks. */
   readonly caption: string;
-  /** Replaces the caption if the story's rule is broken; null if the step is the same then. */
+  /**
+   * The caption to show instead while the nodes break the story's rule (`Story.rule`). Null if the step is the same
+   * either way.
+   */
   readonly brokenCaption: string | null;
   readonly commands: Paragraph[];
 }
@@ -23,7 +26,10 @@ export interface Story {
   readonly title: string;
   /** The rule without which this story loses a committed write or returns an old value. */
   readonly rule: BrokenRule | null;
-  /** Whether the picture shows each thing only once a caption has introduced its word. */
+  /**
+   * Whether the story is an introduction, in which the picture hides each concept until a caption has introduced its
+   * word.
+   */
   readonly isLesson: boolean;
   /** For each step that the story had in release 0.7.0, the number of the step that ends in the same state. */
   readonly formerSteps: readonly number[];
