@@ -19,6 +19,7 @@ interface Source {
   readonly succeeded: boolean;
 }
 
+/** A value of a key that a read has returned, with the time at which that read ended. */
 interface Sighting {
   readonly key: string;
   readonly seen: Seen;
@@ -42,7 +43,7 @@ export function inferOutcomes(
   return inferred;
 }
 
-/** Returns the operation that must have written a key's value; null if there is more than one candidate. */
+/** Maps each pair of a key and a value to the operation that puts it, or to null if more than one put has that pair. */
 function sourcesOf(operations: readonly KeyValueOperation[]): ReadonlyMap<string, Source | null> {
   const sources = new Map<string, Source | null>();
   const add = (operation: KeyValueOperation, step: Step | KeyValueCall, succeeded: boolean): void => {
