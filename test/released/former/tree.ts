@@ -5,6 +5,7 @@ import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from "node
 import { join } from "node:path";
 import { projectPath } from "../../support/source-tree.ts";
 import { followMoves, readSource } from "./moved-imports.ts";
+import { followRenames } from "./renamed-names.ts";
 
 /** No source of the release is unpacked, so no test can pass on the former code. */
 export function writeFormerTree(commit: string, folder: string): void {
@@ -25,7 +26,8 @@ export function writeFormerTree(commit: string, folder: string): void {
   const source = readSource(projectPath, renamedSince(commit));
   for (const file of globSync("{test,scripts}/**/*.ts", { cwd: folder })) {
     const path = join(folder, file);
-    writeFileSync(path, followMoves(file, withAnyWarnings(file, readFileSync(path, "utf8")), source));
+    const text = followRenames(file, withAnyWarnings(file, readFileSync(path, "utf8")));
+    writeFileSync(path, followMoves(file, text, source));
   }
 }
 
