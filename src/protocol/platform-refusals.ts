@@ -10,7 +10,8 @@
 export interface PlatformRefusal {
   /** Its name in errors, in the status of a node and in the log. */
   readonly limit: "spending_limit" | "quota" | "subrequests" | "depth" | "memory";
-  readonly message: string;
+  /** The message for the caller. */
+  readonly sentence: string;
   /** Whether all further calls of the same request would be refused, too. */
   readonly isLasting: boolean;
 }
@@ -37,7 +38,7 @@ const refusals: readonly (readonly [RegExp, PlatformRefusal["limit"], string, bo
 /** Undefined for any other error. Its text may be internal, so only the log gets it. */
 export function platformRefusalOf(message: string): PlatformRefusal | undefined {
   const [, limit, reason, isLasting = false] = refusals.find(([pattern]) => pattern.test(message)) ?? [];
-  return limit && { limit, message: `Cloudflare refused a call to a node: ${reason}.`, isLasting };
+  return limit && { limit, sentence: `Cloudflare refused a call to a node: ${reason}.`, isLasting };
 }
 
 /** Whether it is a limit of the calling request. That says nothing about the node, or about other requests. */

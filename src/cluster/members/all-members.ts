@@ -104,5 +104,5 @@ export function noAnswer(attempts: readonly NodeAttempt[], message: string, code
   const [platform] = attempts.flatMap(({ attempt }) =>
     attempt.kind === "unreachable" ? (attempt.platform ?? []) : [],
   );
-  return new ApiError(code, platform?.message ?? message, platform && { facts: { platform: platform.limit } });
+  return new ApiError(code, platform?.sentence ?? message, platform && { facts: { platform: platform.limit } });
 }

@@ -96,7 +96,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
 function failedRead(reason: string): FinalError {
   const platform = platformRefusalOf(reason);
   if (platform === undefined || !isAccountLimit(platform)) return { code: "read_failed", message: withPeriod(reason) };
-  return { code: failure, message: platform.message, facts: { platform: platform.limit } };
+  return { code: failure, message: platform.sentence, facts: { platform: platform.limit } };
 }
 
 /** A newer node may refuse with a code that is unknown here. Such a call is retried. */

@@ -232,7 +232,7 @@ export class RetryLoop {
     const subject = this.target.group === systemGroup ? ` This concerns the system group, ${systemGroup}.` : "";
     if (failure === "group_deleted") return this.error(failure, reason + subject);
     if (platform === undefined) return this.error(failure, reason + this.silence() + subject);
-    const message = failure === "unavailable" ? platform.message : `${reason} ${platform.message}`;
+    const message = failure === "unavailable" ? platform.sentence : `${reason} ${platform.sentence}`;
     return this.error(failure, message + subject, { facts: { platform: platform.limit } });
   }
 
