@@ -8,7 +8,7 @@ import type { Check } from "./templates.ts";
 
 const { "@cloudflare/vitest-plugin": vitestPlugin, typescript, vitest, wrangler, zod } = manifest.devDependencies;
 const plugins = { "@cloudflare/vite-plugin": "1.72.0", "@cloudflare/vitest-plugin": vitestPlugin };
-const tools = { ...plugins, hono: "4.13.19", typescript, vite: "8.4.6", vitest, wrangler, zod };
+const tools = { ...plugins, hono: "4.13.28", typescript, vite: "8.4.6", vitest, wrangler, zod };
 const settings = { main: "worker.ts", compatibility_date: "2025-04-01" };
 const assets = { not_found_handling: "single-page-application", run_worker_first: ["/api"] };
 
