@@ -6,8 +6,9 @@
  * proposed or queried, which gives all APIs the same checks.
  *
  * Most checks compare keys with the caller's ranges. Leases are harder: to revoke one deletes all its keys, and some of
- * those may be outside of the ranges. So the check first reads the lease's keys and owner from the group. A line is one
- * command of a batch or stream whose order must survive a retry.
+ * those may be outside of the ranges. So the check first reads the lease's keys and owner from the group.
+ *
+ * `checkEach` checks the commands of a batch or stream together. The code calls each of those a line.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -76,6 +77,10 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   const command = decodeCommand(bytes);
   if (command === undefined) throw forbidden(access, beyond.known);
   const leases: UsedLeases = new Map();
+  /**
+   * A transaction can store its result under a private key, its receipt (`receipts.ts`). If its author has several
+   * prefixes, only a caller with those prefixes may use that key.
+   */
   const hasReceipts = access.prefixes.length > 1 && command.body.kind === "txn";
   permitBody(hasReceipts ? await withAuthorKeys(access, command.body) : access, command, leases);
   if (command.body.kind === "trimSessions") await permitClosing(access, command.body.ids);

@@ -1,5 +1,5 @@
 /**
- * Calls nodes, and learns the position, leader and members of their group from the responses.
+ * Calls nodes, and learns the term, log index, leader and members of their group from the responses.
  *
  * Each `ClusterClient` has one `NodeClient`, which makes its calls to nodes. It does not retry. It records the outcome
  * of a call in the `GroupView` of that group, from which later requests choose their nodes. A node is in doubt if it
@@ -7,7 +7,7 @@
  *
  * The platform lets a request have six calls open, and queues further ones. A call to a node that hangs keeps its place
  * until its timeout, so much of this class avoids calling such a node twice. If no known node responds, the group may
- * have moved. The records of members, which are objects that list the nodes that have joined, then lead to it.
+ * have moved. The client then asks the group's records: further Durable Objects that list the nodes that have joined.
  */
 
 import { identifiersIn, regions } from "../../env.ts";
@@ -67,8 +67,9 @@ const maxMeasured = 4;
 const slotPollMs = 50;
 
 /**
- * The records of members that a group can have in the regions. The first call to an object decides where it runs, so
- * each call names the region.
+ * The addresses of a group's regional records: the objects, one for each region, that list the nodes which have joined
+ * there. They are called as nodes are, so they have the form of members. The first call to an object decides where it
+ * runs, so each call names the region.
  */
 export const regionalRecords = regions.map((region): MemberSpecification => {
   return { id: regionalRecord(region), role: "voter", locationHint: region };

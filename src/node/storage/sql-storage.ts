@@ -72,6 +72,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   leaderChoice: string | null = null;
   /** When a transfer of the leadership to or from this node last began. */
   transferredMs = Number.NEGATIVE_INFINITY;
+  /** False until the column `incarnation`, which counts the node's starts, includes this start. */
   private isStartCounted = true;
   /** The record of `NodeMonitoring` as it was last stored. */
   monitoring: string | null = null;
@@ -86,9 +87,12 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   private readonly sql: Sql;
   transaction: <T>(work: () => T) => T;
   private lastIndex = 0;
-  /** The `end_bytes` of the last row, where the next one begins. */
+  /** The column `end_bytes` of the log's last row. It is a running sum of the bytes of that row and those before it. */
   private endBytes = 0;
-  /** The entries of the row that was read last: most reads are sequential. */
+  /**
+   * The terms of the entries in the row that was read last. Most reads are sequential, so the next one often needs
+   * them.
+   */
   private recent = noTerms;
 
   /**

@@ -40,7 +40,7 @@ export class OpenCursors {
   private readonly open = new Set<Iterable<unknown>>();
   /** The cursors that have read ahead, and have more rows. */
   private readonly unfinished: Unfinished[] = [];
-  /** The other cursors with unread rows, if the class may wait. */
+  /** The other cursors with unread rows, if the class may await the outside and then go on reading them. */
   private readonly lasting = new Set<Unfinished>();
   private hasUndoneAfterRead = false;
   private readonly sql: Sql;

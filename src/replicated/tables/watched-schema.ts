@@ -10,7 +10,8 @@
  * impossible, each `REPLACE` reads all keys of the table instead. That happens in these cases:
  *
  * - A unique index is on a comparison, or on a value computed from the rowid.
- * - A function that can fail computes a generated column from the rowid, or a partial unique index with a comparison.
+ * - A function that can fail is used by a column that is generated from the rowid, or by a partial unique index
+ *   with a comparison.
  * - The statement is `UPDATE OR REPLACE`, the table has a unique index and a `BEFORE UPDATE` trigger, and triggers
  *   update the table again.
  */

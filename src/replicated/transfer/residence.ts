@@ -41,7 +41,7 @@ export interface ResidenceChange {
    * waiting in it, or effects are under way.
    */
   readonly unless?: "used" | "busy" | undefined;
-  /** The id of a plain object, for `hasSource`. */
+  /** The id of a plain object. The result then says in `hasSource` whether that object's data may have moved here. */
   readonly source?: string;
   /** Whether the result should describe the object's data in `content`. */
   readonly counts?: true;
@@ -57,9 +57,9 @@ export interface Absence {
 
 export interface Residence extends Absence {
   readonly residence: number;
-  /** See `hasReceived`. */
+  /** Whether the data of the plain object `source` may have moved here (`hasReceived`). */
   readonly hasSource?: boolean;
-  /** See `describeContent`. */
+  /** A summary of the object's data, by which an operator can choose between the two objects (`describeContent`). */
   readonly content?: string;
 }
 

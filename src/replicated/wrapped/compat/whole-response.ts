@@ -1,10 +1,11 @@
 /**
- * Reads the whole body of a response within its command, because the earlier engine can't stream.
+ * Reads the whole body of a wrapped class's response, in a group whose format does not allow streaming yet.
  *
- * Below `RAFT_FORMAT = "0.5"`, the `fetch` of a class from `replicate()` must end within its command, and its body
- * becomes a part of the result. Nothing shows whether a body is complete, or is a stream that never ends, and the
- * leader can't send heartbeats while it reads. So it reads under a timer, and fails the call if the chunks stop or go
- * on for too long.
+ * A wrapped class is a Durable Object class that was passed to `replicate()`. The leader runs a call of its `fetch` as
+ * one command of the log. Below `RAFT_FORMAT = "0.5"`, the call must end within that command, and the body becomes a
+ * part of the result. Nothing shows whether a body is complete, or is a stream that never ends, and the leader can't
+ * send heartbeats while it reads. So it reads under a timer, and fails the call if the chunks stop or go on for too
+ * long.
  */
 
 import { Unfinished, waitingAdvice } from "../../base/replicated-class.ts";
