@@ -183,7 +183,7 @@ async function refused(scene: Scene, words: readonly string[]): Promise<[string[
   return [first, latest];
 }
 
-/** Each restore meets each kind of later work in a long run, and two of them otherwise. */
+/** Each restore of a group into itself meets each kind of later work in a long run, and two of them otherwise. */
 const cases = Object.keys(restores).flatMap((name, row) =>
   Object.keys(laterWork).flatMap((work, column) => {
     const random = new Random(1, name + work);
@@ -192,7 +192,9 @@ const cases = Object.keys(restores).flatMap((name, row) =>
     const one = (row + column) % 3 === 1 ? { ...drawn, how: "Ctrl-C", keys: 0 } : drawn;
     // The keys that have stayed are not missing, so the twin has other values after a deletion.
     const isComparable = !(name.includes("missing") && work.includes("deletion"));
-    return isComparable && (isLong || (row + column) % 2 === 1) ? [one] : [];
+    return isComparable && restores[name]?.from === restores[name]?.into && (isLong || (row + column) % 2 === 1)
+      ? [one]
+      : [];
   }),
 );
 
@@ -219,6 +221,22 @@ test.each(cases)(
     });
   },
 );
+
+test("an interrupted move is finished by its repetition, which takes the source's later writes along", async () => {
+  const restore = restores["a tenant's move"] ?? assert.fail();
+  await atSite(async (site) => {
+    const scene = await prepare(site, restore);
+    await interrupted(scene, wordsOf(restore), "Ctrl-C", 2);
+    await scene.source.put(`${tenant}0`, "later");
+    await site.raftctl(`--group ${scene.groups.from} backup`);
+    const twin = await keysOf({ ...scene, target: scene.source }, (key) => key.startsWith(tenant));
+    await site.raftctl(wordsOf(restore));
+    const values = (rows: string[][]) => rows.map(([key, value]) => [key, value]);
+    expect(values(await keysOf(scene, (key) => key.startsWith(tenant)))).toEqual(values(twin));
+    expect(await scene.target.getText(`${tenant}0`)).toBe("later");
+    expect(await statusOf(site)).not.toContain("has not finished");
+  });
+});
 
 test.each(Object.keys(restores).filter((_, at) => isLong || at % 2 === 0))(
   "%s is finished by its --continue after a backup, and by its repetition before one",
