@@ -228,7 +228,7 @@ export class Connection {
     if (cause !== undefined) return new RaftError(error.code, cause, error);
     // The server's messages name the headers and parameters of the HTTP API. The user of a command writes neither, so
     // they are put in terms of raftctl.
-    if (!error.message.includes("header Authorization")) return withOptions(error);
+    if (!error.message.includes("header Authorization")) return withOptions(error, url);
     const isGiven = this.settings.token !== undefined;
     return new RaftError(
       error.code,
@@ -293,16 +293,16 @@ function isJson(response: Response): boolean {
 }
 
 /** Replaces the API's routes and parameters in a message with the commands and options of raftctl. */
-export function withOptions(error: RaftError): RaftError {
-  const message = inOwnWords(messageOf(error));
+export function withOptions(error: RaftError, url?: string): RaftError {
+  const message = inOwnWords(messageOf(error), url);
   return message === messageOf(error) ? error : new RaftError(error.code, message, error);
 }
 
 /** Like `withOptions`, for a warning of the server. */
-export function inOwnWords(message: string): string {
+export function inOwnWords(message: string, url?: string): string {
   // A request can contain a user's prefix, which must stay as it is.
   const parts = message.split(/`(POST \/v1\/groups\/[^\s/]+\/restore\?[^\s`]+)`/);
-  return parts.map((part, at) => (at % 2 === 0 ? withOwnNames(part) : `\`${restoreCommandOf(part)}\``)).join("");
+  return parts.map((part, at) => (at % 2 === 0 ? withOwnNames(part) : `\`${restoreCommandOf(part, url)}\``)).join("");
 }
 
 function withOwnNames(message: string): string {

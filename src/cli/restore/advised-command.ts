@@ -12,13 +12,17 @@ const options: Readonly<Record<string, string>> = {
   dry_run: "--dry-run",
 };
 
-/** Returns the request itself if a prefix is not text, because raftctl has no option for such a prefix. */
-export function restoreCommandOf(request: string): string {
+/**
+ * Returns the request itself if a prefix is not text, because raftctl has no option for such a prefix.
+ *
+ * @param url the server that gave the advice. Without `--url`, the pasted command would go to `RAFT_URL`, which may be another deployment
+ */
+export function restoreCommandOf(request: string, url?: string): string {
   const [, group = "", query = ""] = /^POST \/v1\/groups\/(.+)\/restore\?(.+)$/.exec(request) ?? [];
   const parameters = [...new URLSearchParams(query)];
   if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return request;
   const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${quoted(value)}`);
-  return `raftctl --group ${quoted(group)} restore ${words.join(" ")}`;
+  return `raftctl ${url === undefined ? "" : `--url ${quoted(url)} `}--group ${quoted(group)} restore ${words.join(" ")}`;
 }
 
 function quoted(word: string): string {

@@ -180,6 +180,8 @@ async function refused(scene: Scene, words: readonly string[]): Promise<[string[
   const said = await scene.site.raftctl(words).then((printed) => assert.fail(printed), String);
   expect(await revision()).toBe(before);
   const [first = assert.fail(said), latest = assert.fail(said)] = commandsIn(said);
+  // RAFT_URL may name another deployment than the refused command did.
+  expect([first[0], latest[0]]).toEqual(["--url", "--url"]);
   return [first, latest];
 }
 
