@@ -23,7 +23,8 @@ export async function settlesAtOnce(promise: Promise<unknown>, microtasks = 64):
 export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: number): Promise<Result | undefined> {
   let end: (nothing: undefined) => void;
   const late = new Promise<undefined>((resolve) => void (end = resolve));
-  const timer = setTimeout(() => end(undefined), durationMs);
+  // `setTimeout` fires at once for a longer delay, such as `Infinity`.
+  const timer = setTimeout(() => end(undefined), Math.min(durationMs, 2 ** 31 - 1));
   try {
     return await Promise.race([work, late]);
   } finally {
