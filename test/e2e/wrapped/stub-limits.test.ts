@@ -76,6 +76,18 @@ test.concurrent.for(["fetch", "measure"])(
   },
 );
 
+test("the streams of a call are read one after another, also with an endless timeout", async () => {
+  expect(await call("wrapped", "sections", "")).toEqual(["aaa", "bbb"]);
+});
+
+test("a returned stub of a function has call, apply and bind", async () => {
+  expect(await call("wrapped", "stubOfFunction", "")).toEqual([11, 12, 13, 14]);
+});
+
+test("RxJS does not take the promise of a call for an observable", async () => {
+  expect(await call("wrapped", "observable", "")).toEqual([false, 1]);
+});
+
 test("a method of a stub or of a target works as a value, through Cap'n Web and from a wrapped class", async () => {
   expect(await call("wrapped", "methodAsValue", "")).toEqual([1, 2, 3, 4, 1]);
 });

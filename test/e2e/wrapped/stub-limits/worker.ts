@@ -4,7 +4,7 @@
 // oxlint-disable typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return, typescript/no-unsafe-argument
 
 import { newHttpBatchRpcResponse, RpcStub as WebStub } from "capnweb";
-import { DurableObject, RpcTarget } from "cloudflare:workers";
+import { DurableObject, RpcStub, RpcTarget } from "cloudflare:workers";
 import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../src/index.ts";
 import type { Loose } from "../twins/desk.ts";
 
@@ -38,6 +38,14 @@ class Tally extends DurableObject<Loose> {
 
   session(): Session {
     return new Session(this);
+  }
+
+  async texts(...streams: ReadableStream[]): Promise<string[]> {
+    return await Promise.all(streams.map((stream) => new Response(stream).text()));
+  }
+
+  adder(): unknown {
+    return new RpcStub((more: number) => this.add() + more);
   }
 
   async measure(stream: ReadableStream): Promise<number> {
@@ -160,6 +168,28 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
   async getterOfTarget(env, order) {
     const session: Loose = new WebStub(await stubOf(env, order).session());
     return [await session.count.catch(String), await (await session.add)()];
+  },
+  async sections(env, order) {
+    const letters = [..."aaabbb"];
+    const section = (): ReadableStream => {
+      let count = 0;
+      const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
+        await scheduler.wait(10);
+        controller.enqueue(new TextEncoder().encode(letters.shift()));
+        if ((count += 1) === 3) controller.close();
+      };
+      return new ReadableStream({ pull }, { highWaterMark: 0 });
+    };
+    return await stubOf(env, order, { timeoutMs: Infinity }).texts(section(), section());
+  },
+  async stubOfFunction(env, order) {
+    const add = await stubOf(env, order).adder();
+    return [await add(10), await add.call(null, 10), await add.apply(null, [10]), await add.bind(null, 10)()];
+  },
+  async observable(env, order) {
+    const call = stubOf(env, order).add();
+    // This is the test of RxJS's `isObservable`.
+    return [typeof call.lift === "function" && typeof call.subscribe === "function", await call];
   },
   async upload(env, order) {
     await stubOf(env, order).add();
