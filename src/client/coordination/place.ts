@@ -156,8 +156,9 @@ class WaiterCalls {
       // The lease may exist even after a refusal, such as that of a key beyond a quota.
       if (!isUnknownRoute(error) || error.ambiguous) {
         const revoke = () => revokeInBackground(api, this.lease);
-        // A revocation that overtook the grant would find no lease, and the place would be held for its whole TTL.
-        void outlive(underWay?.then(revoke) ?? revoke());
+        // The grant may have succeeded while its response is lost, so the lease is revoked at once. But that revocation can
+        // overtake the grant and find no lease, so a second one follows when the grant's request has ended.
+        void outlive(Promise.all([revoke(), underWay?.then(revoke)]));
       }
       throw error;
     }

@@ -84,6 +84,18 @@ test.each(Object.entries(takes))("after an aborted %s, the next caller gets the 
   }),
 );
 
+test("an aborted withLock frees its lock at once, even if the response to its grant is lost", () =>
+  inProject({}, async (project) => {
+    const [other, end] = [clientOf(project), new AbortController()];
+    await other.put("ready", "");
+    const call = clientOf(project, [0, 60_000]).withLock("l", { signal: end.signal }, () => "worked");
+    await project.sleep(1000);
+    end.abort();
+    await expect(call).rejects.toMatchObject({ code: "aborted" });
+    await project.sleep(500);
+    expect(await other.withLock("l", { waitMs: 0 }, () => "worked")).toBe("worked");
+  }));
+
 test("an aborted withLock throws before its request has ended", () =>
   inProject({}, async (project) => {
     const end = new AbortController();
