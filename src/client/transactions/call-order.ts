@@ -22,10 +22,12 @@ interface Queue {
 }
 
 /**
- * The number of event-loop iterations without progress after which waiting reads go ahead. A stream or a promise whose
- * data is already there takes fewer, so reads keep their order behind it.
+ * Waiting reads go ahead after two seconds without progress. A write that is only slow, such as a download or a schema that
+ * asks a service, looks like one that waits for a read. If the read overtook it, the transaction could commit a wrong result,
+ * whereas a needless wait only costs time. So the wait is long, and each chunk of a stream or check of a schema counts as progress.
  */
-const maxIdleTicks = 8;
+const tickMs = 50;
+const maxIdleTicks = 40;
 const overtaken =
   "A read in a transaction did not wait for an earlier write of its key, because that write was waiting for a stream or a promise. Await the write before you read its key.";
 
@@ -42,7 +44,7 @@ export class CallOrder {
    * deadlock.
    */
   readonly #work = new Set<Promise<unknown>>();
-  /** The event-loop iterations since a call last made progress. Undefined while they are not counted. */
+  /** The ticks since a call last made progress. Undefined while they are not counted. */
   #idleTicks: number | undefined;
 
   /** The keys with calls that have not ended. */
@@ -68,7 +70,7 @@ export class CallOrder {
       this.#reads.add(run);
       void this.queue(id, () => Promise.resolve(run()));
       if (this.#idleTicks === undefined) void this.#releaseReads();
-      else this.#noteProgress();
+      else this.noteProgress();
     });
   }
 
@@ -79,7 +81,7 @@ export class CallOrder {
   working<Result>(work: Promise<Result>): Promise<Result> {
     const end = (): void => {
       this.#work.delete(work);
-      this.#noteProgress();
+      this.noteProgress();
     };
     this.#work.add(work);
     work.then(end, end);
@@ -95,14 +97,15 @@ export class CallOrder {
     this.#idleTicks = 0;
     while (this.#reads.size > 0 && (this.#idleTicks < maxIdleTicks || this.#work.size > 0)) {
       this.#idleTicks += 1;
-      await (this.#work.size > 0 ? Promise.allSettled(this.#work) : pause(0, undefined));
+      await (this.#work.size > 0 ? Promise.allSettled(this.#work) : pause(tickMs, undefined));
     }
     this.#idleTicks = undefined;
     if (this.#reads.size > 0) warn(overtaken);
     for (const run of this.#reads) run();
   }
 
-  #noteProgress(): void {
+  /** Begins the wait of the reads anew. */
+  noteProgress(): void {
     this.#idleTicks &&= 0;
   }
 
@@ -114,7 +117,7 @@ export class CallOrder {
     this.#queues.set(id, queue);
     const leave = (): void => {
       if (this.#queues.get(id) === queue) this.#queues.delete(id);
-      this.#noteProgress();
+      this.noteProgress();
     };
     // The promise of `finally` would settle later, and a deletion that is not awaited would then count as unfinished work.
     end.then(leave, leave);
@@ -140,7 +143,10 @@ export class CallOrder {
   /** Runs the check of a schema, within the current call of its key. */
   check<Result>(id: KeyId, run: () => Result): Result {
     this.#checked.add(id);
-    return whenEnded(run, () => this.#checked.delete(id));
+    return whenEnded(run, () => {
+      this.#checked.delete(id);
+      this.noteProgress();
+    });
   }
 }
 

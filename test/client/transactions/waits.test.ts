@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
+import { connect, type Fetch, skip, type Transaction } from "../../../src/client/index.ts";
 import { TestWorker } from "../../cluster/test-worker.ts";
 import { isLong } from "../../support/extent.ts";
 
@@ -73,15 +73,27 @@ function callsIn(tx: Transaction, prefix: string): (one: Call) => Promise<unknow
   };
 }
 
+/** Lets the clock run until the work has ended, because a read that a write waits for goes ahead only after seconds. */
+async function inFastTime<Result>(work: () => Promise<Result>): Promise<Result> {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const ended = work();
+  const hasEnded = Promise.allSettled([ended]).then(() => true);
+  while (!(await Promise.race([hasEnded, nextTurn()]))) await vi.advanceTimersByTimeAsync(10);
+  vi.useRealTimers();
+  return await ended;
+}
+
 // This test comes first, because each warning is logged once.
-test("a read that overtakes a slow write logs a warning, and one that keeps its order does not", async () => {
+test("a read that overtakes a write which waits for it logs a warning, and one that keeps its order does not", async () => {
   using warned = vi.spyOn(console, "warn").mockImplementation(() => {});
   const read = await raft.transaction((tx) => Promise.all([tx.put("quick", new Blob(["new"])), tx.getText("quick")]));
   expect([read[1], warned.mock.calls]).toEqual(["new", []]);
-  await raft.transaction(async (tx) => {
-    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
-    await Promise.all([tx.put("slow", readable), tx.get("slow").then(() => writable.close())]);
-  });
+  await inFastTime(() =>
+    raft.transaction(async (tx) => {
+      const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+      await Promise.all([tx.put("slow", readable), tx.get("slow").then(() => writable.close())]);
+    }),
+  );
   expect(warned.mock.calls).toEqual([[expect.stringContaining("Await the write before you read its key.")]]);
 });
 
@@ -90,14 +102,16 @@ test("a transaction commits all its writes, although its functions, schemas and 
   const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
     const prefix = `${(runs += 1)}/`;
     await Promise.all([raft.put(`${prefix}a`, "1"), raft.put(`${prefix}b`, "1")]);
-    await raft.transaction(async (tx) => {
-      const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];
-      for (const one of calls) {
-        made.push(make(one));
-        for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
-      }
-      await Promise.all(made);
-    });
+    await inFastTime(() =>
+      raft.transaction(async (tx) => {
+        const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];
+        for (const one of calls) {
+          made.push(make(one));
+          for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
+        }
+        await Promise.all(made);
+      }),
+    );
     const { entries } = await raft.list({ prefix });
     const written = new Set(calls.filter(({ kind }) => kind !== "caller").map(({ name }) => prefix + name));
     expect(new Set(entries.filter((entry) => entry.json<number>() > 1).map(({ key }) => key))).toEqual(written);
@@ -118,6 +132,32 @@ test("a read waits for an earlier update whose function awaits only requests of 
     ]),
   );
   expect(read).toBe(6);
+});
+
+const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+const slowWrites: Record<string, (tx: Transaction) => Promise<unknown>> = {
+  "a stream whose five chunks come a second apart"(tx) {
+    const chunks = [..."12345"];
+    const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+      await later(1000);
+      controller.enqueue(new TextEncoder().encode(chunks.shift()));
+      if (chunks.length === 0) controller.close();
+    };
+    return tx.put("slow/a", new ReadableStream({ pull }));
+  },
+  "an update whose schema takes a second"(tx) {
+    const schema = z.number().refine((value) => value === 1 || later(1000).then(() => true));
+    return raft
+      .collection("slow/", schema)
+      .in(tx)
+      .update("a", () => 12_345);
+  },
+};
+
+test.each(Object.entries(slowWrites))("a read keeps its order behind %s", async (_, write) => {
+  await raft.put("slow/a", "1");
+  const [, read] = await inFastTime(() => raft.transaction((tx) => Promise.all([write(tx), tx.getText("slow/a")])));
+  expect(read).toBe("12345");
 });
 
 const counts = raft.collection("stuck/", z.number());
@@ -147,6 +187,14 @@ test.each(["timeoutMs", "signal"])("a run without writes returns its result or e
   };
   expect(await late(() => "report")).toBe("report");
   await expect(late(() => JSON.parse("{") as string)).rejects.toThrow(SyntaxError);
+});
+
+test("a run whose only update was skipped returns its result after its timeoutMs", async () => {
+  const work = async (tx: Transaction): Promise<string> => {
+    await counts.in(tx).update("a", () => skip);
+    return await later(8000).then(() => "report");
+  };
+  expect(await inFastTime(() => raft.transaction(work, { timeoutMs: 5000 }))).toBe("report");
 });
 
 test("a run that continues after its timeout commits nothing", async () => {
