@@ -63,7 +63,7 @@ test.each([
 );
 
 test.each([`${restore} --yes`, "--group other restore --into shop --yes", "restore FILE --into shop"])(
-  "after %s with --keep-existing, a retry gets its first result although its key was written again",
+  "after %s with --keep-existing, a retry gets its first result although its key was written again, unless its deletion was undone",
   (line) =>
     atSite(async (site, folder) => {
       const [raft, other] = [await newGroup(site, "shop"), await newGroup(site, "other")];
@@ -73,10 +73,12 @@ test.each([`${restore} --yes`, "--group other restore --into shop --yes", "resto
       }
       const add = () => raft.increment("n", 1, { idempotencyKey: "first" });
       const first = await add();
-      await raft.delete("gone");
+      const remove = () => raft.delete("gone", { idempotencyKey: "second" });
+      await remove();
       await site.raftctl(`${line.replace("FILE", `${folder}/f.ndjson`)} --keep-existing`);
       await raft.increment("n", 1);
       expect([await add(), await raft.getText("gone")]).toEqual([first, "1"]);
+      await expect(remove()).rejects.toHaveProperty("code", "result_forgotten");
       await site.raftctl(line.replace("FILE", `${folder}/f.ndjson`).replace(/^--group shop.*/, "$& --revision 3"));
       await expect(add()).rejects.toHaveProperty("code", "result_forgotten");
     }),
