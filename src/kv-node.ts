@@ -16,7 +16,7 @@ import { allowedRules, readHistoryLimit, retentionOf, workerExports } from "./en
 import { KeyValueMachine } from "./kv/machine.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
-import { ReplicatedObject, shutsOut } from "./node/replicated-object.ts";
+import { ReplicatedObject, runningNode, shutsOut } from "./node/replicated-object.ts";
 import type { SnapshotStore } from "./node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
 import { callerTags } from "./node/streams/subscribers.ts";
@@ -44,6 +44,7 @@ export class KeyValueNode extends ReplicatedObject {
       savedRevision: () => (isBackedUp ? this.groupSettings.marks?.savedRevision : undefined),
       // The other values that the Worker has recorded there, such as the records of restores.
       marks: () => this.groupSettings.marks,
+      isNearlyShort: () => this[runningNode]?.capacity.isNearlyShort() === true,
       // The newest version of the store's behaviour that `RAFT_FORMAT` allows.
       rules: allowedRules(this.env),
       // A lease ends this much later than its time, because a clock may have lagged when it was renewed.

@@ -7,7 +7,6 @@ export const unlimitedCapacity: Capacity = {
   check: () => 0,
   proposed: () => {},
   whenFull: () => undefined,
-  isNearlyShort: () => false,
   freeSpace: () => undefined,
   limitBytes: () => Number.POSITIVE_INFINITY,
   logBytes: () => Number.POSITIVE_INFINITY,

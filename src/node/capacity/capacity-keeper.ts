@@ -49,7 +49,7 @@ const spareBytes = 16 * 1024;
 export type Verdict = number | "later" | Refused;
 
 /** The keeper, as the driver sees it. */
-export type Capacity = Omit<CapacityKeeper, "reclaim" | "hasFullerPeer">;
+export type Capacity = Omit<CapacityKeeper, "reclaim" | "hasFullerPeer" | "isNearlyShort">;
 
 export interface CapacityHost {
   nowMs(): number;
@@ -196,7 +196,7 @@ export class CapacityKeeper {
     return this.fullMember(0) === undefined ? undefined : this.host.view();
   }
 
-  /** The last argument of the store's `timerCommand`. */
+  /** Whether the fullest member is so near to its limit that optional work, such as the store's conversion, must add no data. */
   isNearlyShort(): boolean {
     if (this.usedShare() >= farFromShortAt) this.host.refreshSize();
     return this.usedShare() > nearlyShortAt;

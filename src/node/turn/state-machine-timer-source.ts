@@ -7,7 +7,7 @@
  * state machine. So the driver calls `propose` at the start of each turn, and `tell` at its end.
  */
 
-import type { LeaderView, StateMachine } from "../../state-machine.ts";
+import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { blockedPollMs, type Preparation } from "./preparation.ts";
@@ -24,11 +24,6 @@ const pauseMs = 10;
  * to one heartbeat interval in total.
  */
 const lateMs = 5;
-
-/** The store's `timerCommand` has a parameter that `StateMachine` does not declare. */
-interface WithSpaceWarning {
-  timerCommand?(whenFull?: LeaderView, rules?: number, isNearlyShort?: boolean): Uint8Array;
-}
 
 export class StateMachineTimerSource {
   private readonly raft: Raft;
@@ -106,8 +101,7 @@ export class StateMachineTimerSource {
       return;
     }
     const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
-    const timed: WithSpaceWarning = machine;
-    const command = timed.timerCommand?.(capacity.whenFull(), rules, capacity.isNearlyShort());
+    const command = machine.timerCommand?.(capacity.whenFull(), rules);
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor("timer", [command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));

@@ -138,13 +138,12 @@ test("deleted keys count towards the limit of a transaction until they have move
 });
 
 test("a store that is short of space keeps its deleted keys where they are, until a compaction removes them", () => {
-  const store = muchUsed();
+  let steps = 1;
+  const store = muchUsed({ isNearlyShort: () => steps === 4 });
   store.rules = liveRules;
   const { revision } = store.run(txn([put("a", "")]));
-  for (let steps = 1; store.machine.nextTimerMs() !== null; steps += 1) {
-    const machine: { timerCommand(whenFull: undefined, rules: number, isNearlyShort: boolean): Uint8Array } =
-      store.machine;
-    store.run(decodeCommand(machine.timerCommand(undefined, 0, steps === 4))!.body);
+  for (; store.machine.nextTimerMs() !== null; steps += 1) {
+    store.run(decodeCommand(store.machine.timerCommand())!.body);
     store.restart();
   }
   expect([unmoved(store), store.rows("kv_deleted")]).toEqual([170, 30]);
