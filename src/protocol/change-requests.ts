@@ -10,11 +10,11 @@ import { fieldsIn, isCount, isObject, parseJson } from "./json.ts";
 import type { ChangeRequest, RequestedChange, TransferRequest } from "./membership.ts";
 
 export function readChangeRequest(body: Uint8Array): ChangeRequest | string {
-  const { changes, force, settings, marks, ifMarks, groupId } = fieldsIn(parseJson(body));
+  const { changes, force, settings, marks, ifMarks, ifGroupId } = fieldsIn(parseJson(body));
   if (!Array.isArray(changes)) return must("changes", 'a list, such as [{ "action": "remove", "id": "n3" }]');
   if (typeof force !== "boolean") return must("force", "true or false");
   if (ifMarks !== undefined && typeof ifMarks !== "string") return must("ifMarks", "a string");
-  if (groupId !== undefined && typeof groupId !== "string") return must("groupId", "a string");
+  if (ifGroupId !== undefined && typeof ifGroupId !== "string") return must("ifGroupId", "a string");
   if (isObject(marks)) {
     const invalid = Object.keys(marks).find((name) => !isCount(marks[name]));
     return invalid === undefined ? { changes: [], force, marks, ifMarks } : must(`marks.${invalid}`, count);
@@ -30,7 +30,7 @@ export function readChangeRequest(body: Uint8Array): ChangeRequest | string {
     read.find((change) => typeof change === "string") ?? {
       changes: read as RequestedChange[],
       force,
-      ...(groupId !== undefined && { groupId }),
+      ...(ifGroupId !== undefined && { ifGroupId }),
     }
   );
 }
@@ -49,7 +49,7 @@ export function unknownFields(body: Uint8Array, kind: "members" | "transfer"): r
   if (kind === "transfer") return beyond(request, "", ["to", "isChoice", "isClaim"]);
   const changes: unknown[] = Array.isArray(request["changes"]) ? request["changes"] : [];
   return [
-    ...beyond(request, "", ["changes", "force", "settings", "marks", "ifMarks", "groupId"]),
+    ...beyond(request, "", ["changes", "force", "settings", "marks", "ifMarks", "ifGroupId"]),
     ...beyond(request["settings"], "settings.", [...limits, "marks"]),
     ...changes.flatMap((one, at) =>
       beyond(one, `changes[${at}].`, ["action", "id", "role", "promote", "locationHint"]),

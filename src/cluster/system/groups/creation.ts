@@ -225,7 +225,7 @@ export async function placeGroup(
     const { status } = await cluster.leaderStatus(timed);
     const changes = nextChanges(status, wanted, mode);
     if (changes === null) return status;
-    const request: ChangeRequest = { changes, force: mode !== "replace", groupId: status.groupId };
+    const request: ChangeRequest = { changes, force: mode !== "replace", ifGroupId: status.groupId };
     const changed =
       changes.length === 0
         ? undefined
