@@ -21,12 +21,19 @@ const logged = new BoundedMap<string, true>(100);
 /** Checks a state machine that has just started, and again after each turn in which it creates a table. */
 export function watchForTraps(first: StateMachine, snapshots: MachineSnapshots, sql: Sql, name: NodeName): void {
   warnOfTraps(first, sql, name);
-  snapshots.onCreation = () => {
+  const check = (): void => {
+    snapshots.onCreation = checkAfterTurn;
+    warnOfTraps(snapshots.machine, sql, name);
+  };
+  const checkAfterTurn = (): void => {
+    // Each command of a turn may run `CREATE TABLE IF NOT EXISTS`, and a check reads the whole schema. So one serves them all.
+    snapshots.onCreation = null;
     // A turn that throws has ended the instance.
     void Promise.resolve()
-      .then(() => warnOfTraps(snapshots.machine, sql, name))
+      .then(check)
       .catch(() => undefined);
   };
+  snapshots.onCreation = checkAfterTurn;
 }
 
 function warnOfTraps(machine: Partial<StateMachine>, sql: Sql, { group, node }: NodeName): void {

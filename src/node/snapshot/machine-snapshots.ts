@@ -169,7 +169,7 @@ export class MachineSnapshots extends DefinedSnapshots {
     if (this.machine.changesTables !== undefined) return null;
     for (const table of arriving) {
       if (!this.tables().map(folded).includes(folded(table))) {
-        return `its table ${table} is not among this one's \`tables\``;
+        return `its table ${table} is not among this one's \`tables\` (if commands create tables, make \`tables\` a getter and define changesTables)`;
       }
       const [there, here] = [this.columnsOf(stagedPrefix + table), this.columnsOf(table)];
       if (there.every((column) => here.includes(column))) continue;
