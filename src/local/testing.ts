@@ -11,7 +11,7 @@ import { buildProjects } from "./built.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
 import { emulate, variablesOf } from "./emulate.ts";
 import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
-import { classesOf, findConfiguration, hostOf, type Project, readShippedProject } from "./project.ts";
+import { classesOf, findConfiguration, hasStore, hostOf, type Project, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
 import { loadSqlite } from "./state-lock.ts";
 import { TestClock } from "./test-clock.ts";
@@ -55,7 +55,7 @@ export interface GroupOptions {
    *
    * The default depends on the groups that your Worker or a client has used since the start or `reset`. If exactly one
    * was used, the call selects it. If none was used, or several that include `default`, it selects `default`. Otherwise
-   * it throws.
+   * it throws. If the project has the binding `RAFT_NODE`, only the groups of that binding count, unless you pass `binding`.
    */
   readonly group?: string;
   /**
@@ -229,7 +229,7 @@ function testCluster(first: Running, statePath: string): TestCluster {
   const { url } = first;
   const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
   const findLeader = async (options: GroupOptions = {}): Promise<{ node: TestNode; group: string }> => {
-    const { group, binding } = await used.choose(running.host, options);
+    const { group, binding } = await used.choose(running.host, options, hasStore(hostOf(running.release.project)));
     const query = new URLSearchParams({ exact: "", ...(binding !== undefined && { binding }) }).toString();
     return { group, node: JSON.parse(await control(running.host, "GET", `leader/${group}?${query}`)) as TestNode };
   };

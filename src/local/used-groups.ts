@@ -32,11 +32,27 @@ export class UsedGroups {
     await response;
   }
 
-  /** Returns the name of the group, which is a hash for some objects. Throws if several could be meant. */
-  async choose(host: Address, { group: name, binding }: Choice): Promise<Choice & { readonly group: string }> {
+  /**
+   * Returns the name of the group, which is a hash for some objects. Throws if several could be meant.
+   *
+   * @param hasStore whether the project binds `RAFT_NODE`. A test may call a replicated object and then stop the leader of a
+   *   store that it has not used yet, so other classes then count only if the call names a group or a binding
+   */
+  async choose(
+    host: Address,
+    { group: name, binding }: Choice,
+    hasStore: boolean,
+  ): Promise<Choice & { readonly group: string }> {
     await this.collect(host);
-    const used = [...this.known.values()].filter((one) => binding === undefined || one.binding === binding);
+    const all = [...this.known.values()];
+    const wanted = binding ?? (hasStore && name === undefined ? "RAFT_NODE" : undefined);
+    const used = all.filter((one) => wanted === undefined || one.binding === wanted);
     const group = name === undefined ? onlyGroup([...new Set(used.map((one) => one.group))]) : await groupOf(name);
+    if (binding === undefined && used.length === 0 && all[0] !== undefined && name === undefined) {
+      console.warn(
+        `durable-raft: This takes the store's group default, which the test has not used. For a group of ${all[0].binding}, pass { binding: "${all[0].binding}" } or { group: "…" }.`,
+      );
+    }
     const found = used.filter((one) => one.group === group);
     return found.find((one) => one.binding === "RAFT_NODE") ?? found[0] ?? { group, binding };
   }

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { bundleWorker } from "../../../src/local/bundle.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
@@ -107,4 +107,14 @@ test("a reset returns to the real time", async () => {
 
 test("the bundle of a deployed Worker has no call that moves a clock", async () => {
   expect(/\.(?:skipTo|ignoreJump)\(|test-clock/.exec(await bundleWorker(main))?.[0]).toBeUndefined();
+});
+
+test("beside a store, stopLeader() without a group takes the store's default, and warns if only an object is in use", async () => {
+  using warned = vi.spyOn(console, "warn").mockImplementation(() => {});
+  await cluster.reset();
+  await timesAt("/Scheduled");
+  const stopped = await cluster.stopLeader();
+  await cluster.connect().put("first", "write");
+  expect((await cluster.leader()).id).not.toBe(stopped.id);
+  expect(warned.mock.calls).toEqual([[expect.stringContaining('{ binding: "Scheduled" }')]]);
 });
