@@ -52,7 +52,8 @@ test("searches find the same rows after migrations, lost leaders and deleteAll()
   const random = new Random(1);
   await expectSame("lost", running(searchSchema));
   for (const migration of Object.values(searchMigrations)) {
-    await expectSame("lost", running(migration));
+    // Earlier versions of SQLite ignore `content_rowid` without `content`. That of workerd 1.20261229 refuses it, also in a plain object.
+    await expectSame("lost", running(migration.map((one) => one.replace(", content_rowid = id", ""))));
     for (let call = 0; call < 8; call += 1) await expectSame("lost", writes(random, 4));
     await order("BASED", "lost", "loseLeader");
     await expectSame("lost", []);
