@@ -290,7 +290,7 @@ export const backupDescription: ResourceDescription = {
       description:
         "With an `Idempotency-Key`, a retry continues where the earlier one stopped. A restore may keep running " +
         "after its client has disconnected, unless the request has `Accept: text/event-stream`. The health report " +
-        "lists an interrupted restore until you finish or abandon it. If a new request for the same keys names no " +
+        "lists an interrupted restore until you finish or abandon it. If a new request restores the same keys into their own group, names no " +
         "state, and the latest backup has another one than that restore, it gets `not_confirmed` with a request for each.",
       query: {
         into: { ...textThat("The group to write to, preferably a new one."), required: true },

@@ -271,7 +271,7 @@ test.each(modes.flatMap((name, at) => [name, modes[(at + 1) % modes.length] ?? "
       const scene = await prepare(site, restore);
       await interrupted(scene, [...wordsOf(restore), "--revision", `${scene.revision}`], "Ctrl-C", 2);
       const [first, latest] = await refused(scene, wordsOf(other));
-      expect(latest.slice(0, -2)).toEqual(wordsOf(other));
+      expect(latest.slice(2, -2)).toEqual(wordsOf(other));
       await expectFinished(scene, restore, twin, () => site.raftctl(first));
     });
   },
@@ -359,7 +359,7 @@ test.each(growingModes.flatMap((name) => growingModes.filter((next) => next !== 
     }),
 );
 
-test("the advice finishes a tenant's move from an ordinary group into the partitions of the same name", () =>
+test("a repetition finishes a tenant's move from an ordinary group into the partitions of the same name", () =>
   atSite(async (site) => {
     const restore = { ...rollback, flags: ["--only", tenant, "--tenant", "acme"] };
     const prepared = await prepare(site, restore);
@@ -371,9 +371,7 @@ test("the advice finishes a tenant's move from an ordinary group into the partit
     await interrupted(scene, wordsOf(restore), "Ctrl-C", 2);
     await scene.source.put("bolt/balance", "901");
     await site.trigger();
-    const [first] = await refused(scene, wordsOf(restore));
-    expect(first).not.toContain("--dry-run");
-    await expectFinished(scene, restore, saved, () => site.raftctl(first));
+    await expectFinished(scene, restore, saved, () => site.raftctl(wordsOf(restore)));
   }));
 
 test("the advice finishes the restore of an earlier revision of a deleted group", () =>
