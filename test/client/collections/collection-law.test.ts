@@ -379,6 +379,12 @@ test.each<Case>([
     { open: [{ ...tea, id: 1 }], done: [] },
     ({ open }) => ({ open: [], done: open.map((one: Any) => ({ ...one, count: 9, at: 5 })) }),
   ],
+  [
+    "moves a copy that gains a field, and of which only the id stays",
+    boardOf(z.array(item.extend({ id: z.number(), at: z.number().optional() }))),
+    { open: [{ ...tea, id: 1 }], done: [] },
+    ({ open }) => ({ open: [], done: open.map((one: Any) => ({ ...one, sku: "x", count: 9, at: 5 })) }),
+  ],
   ["removes one of several fallbacks", plans, ["team", "pro", "gold"], (all) => all.slice(1)],
 ])("an update that %s keeps the hidden data, and warns of its guess", async (_, schema, stored, change) => {
   expect(await updated(schema, stored, change)).toEqual({ json: change(structuredClone(stored)), warnings: remedies });
