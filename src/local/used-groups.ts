@@ -3,6 +3,7 @@
 import type { UsedGroup } from "../emulator/control-path.ts";
 import { groupOf } from "../replicated/calls/object-names.ts";
 import { type Address, control } from "./control.ts";
+import { print } from "./start-messages.ts";
 
 interface Choice {
   readonly group?: string | undefined;
@@ -49,8 +50,8 @@ export class UsedGroups {
     const used = all.filter((one) => wanted === undefined || one.binding === wanted);
     const group = name === undefined ? onlyGroup([...new Set(used.map((one) => one.group))]) : await groupOf(name);
     if (binding === undefined && used.length === 0 && all[0] !== undefined && name === undefined) {
-      console.warn(
-        `durable-raft: This takes the store's group default, which the test has not used. For a group of ${all[0].binding}, pass { binding: "${all[0].binding}" } or { group: "…" }.`,
+      print(
+        `Warning: This call takes the store's group default, which the test has not used. For a group of ${all[0].binding}, pass { binding: "${all[0].binding}" } or { group: "…" }.`,
       );
     }
     const found = used.filter((one) => one.group === group);

@@ -43,12 +43,17 @@ test("newestRules has every capability, because the store checks no command unde
   expect(newestRules).toBe(Math.max(...Object.values(since)));
 });
 
+type Need = Capability | null;
+interface Table {
+  readonly [field: string]: Need | readonly [Need, Table];
+}
+
 /** The first rules that allow each field of a table. A field needs at least the rules of its kind, and of the object around it. */
-function firstRulesIn(table: object, outer = 0): number[] {
-  const rulesOf = (need: Capability | null): number => (need === null ? 0 : since[need]);
-  const least = Math.max(outer, rulesOf(Reflect.get(table, "kind") ?? null));
+function firstRulesIn(table: Table, outer = 0): number[] {
+  const rulesOf = (need: Table[string] | undefined): number => (typeof need === "string" ? since[need] : 0);
+  const least = Math.max(outer, rulesOf(table["kind"]));
   return Object.values(table).flatMap((row) => {
-    const [need, inner = {}] = Array.isArray(row) ? row : [row];
+    const [need, inner] = typeof row === "object" && row !== null ? row : [row, {}];
     const rules = Math.max(least, rulesOf(need));
     return [rules, ...firstRulesIn(inner, rules)];
   });

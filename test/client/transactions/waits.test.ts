@@ -78,7 +78,7 @@ async function inFastTime<Result>(work: () => Promise<Result>): Promise<Result> 
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const ended = work();
   const hasEnded = Promise.allSettled([ended]).then(() => true);
-  while (!(await Promise.race([hasEnded, nextTurn()]))) await vi.advanceTimersByTimeAsync(10);
+  while ((await Promise.race([hasEnded, nextTurn()])) !== true) await vi.advanceTimersByTimeAsync(10);
   vi.useRealTimers();
   return await ended;
 }
@@ -137,7 +137,7 @@ test("a read waits for an earlier update whose function awaits only requests of 
 const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const slowWrites: Record<string, (tx: Transaction) => Promise<unknown>> = {
   "a stream whose five chunks come a second apart"(tx) {
-    const chunks = [..."12345"];
+    const chunks = "12345".split("");
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
       await later(1000);
       controller.enqueue(new TextEncoder().encode(chunks.shift()));

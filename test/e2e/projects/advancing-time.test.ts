@@ -110,11 +110,11 @@ test("the bundle of a deployed Worker has no call that moves a clock", async () 
 });
 
 test("beside a store, stopLeader() without a group takes the store's default, and warns if only an object is in use", async () => {
-  using warned = vi.spyOn(console, "warn").mockImplementation(() => {});
+  using printed = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   await cluster.reset();
   await timesAt("/Scheduled");
   const stopped = await cluster.stopLeader();
   await cluster.connect().put("first", "write");
   expect((await cluster.leader()).id).not.toBe(stopped.id);
-  expect(warned.mock.calls).toEqual([[expect.stringContaining('{ binding: "Scheduled" }')]]);
+  expect(printed).toHaveBeenCalledWith(expect.stringContaining('{ binding: "Scheduled" }'));
 });

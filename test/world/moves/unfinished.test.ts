@@ -371,7 +371,9 @@ test("a repetition finishes a tenant's move from an ordinary group into the part
     await interrupted(scene, wordsOf(restore), "Ctrl-C", 2);
     await scene.source.put("bolt/balance", "901");
     await site.trigger();
-    await expectFinished(scene, restore, saved, () => site.raftctl(wordsOf(restore)));
+    await expectFinished(scene, restore, saved, async () => {
+      expect(await site.raftctl(wordsOf(restore))).toContain("verified");
+    });
   }));
 
 test("the advice finishes the restore of an earlier revision of a deleted group", () =>

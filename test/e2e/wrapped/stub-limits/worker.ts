@@ -170,7 +170,7 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
     return [await session.count.catch(String), await (await session.add)()];
   },
   async sections(env, order) {
-    const letters = [..."aaabbb"];
+    const letters = "aaabbb".split("");
     const section = (): ReadableStream => {
       let count = 0;
       const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
