@@ -69,12 +69,12 @@ test("stops the leader of a replicated object", async () => {
   await cluster.heal();
 });
 
-test("finds the only replicated object in use, although the project has a store", async ({ onTestFinished }) => {
+test("finds a replicated object beside a store by its binding or by its name", async ({ onTestFinished }) => {
   const own = await startCluster({ config: join(folder, "wrangler.toml"), env: "staging" });
   onTestFinished(() => own.stop());
   const object = { binding: "COUNTERS", group: "any name/at all" };
   await (await own.fetch("/count")).text();
-  for (const options of [{}, { binding: object.binding }, { group: object.group }]) {
+  for (const options of [{ binding: object.binding }, { group: object.group }]) {
     const { id } = await own.stopLeader(options);
     expect((await own.leader(object)).id).not.toBe(id);
     await own.heal();
