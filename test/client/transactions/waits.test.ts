@@ -191,7 +191,7 @@ test.each(["timeoutMs", "signal"])("a run without writes returns its result or e
 
 test("a run whose only update was skipped returns its result after its timeoutMs", async () => {
   const work = async (tx: Transaction): Promise<string> => {
-    await counts.in(tx).update("a", () => skip);
+    await Promise.all([counts.in(tx).update("a", () => skip), counts.in(tx).get("a")]);
     return await later(8000).then(() => "report");
   };
   expect(await inFastTime(() => raft.transaction(work, { timeoutMs: 5000 }))).toBe("report");
