@@ -80,6 +80,10 @@ test("the streams of a call are read one after another, also with an endless tim
   expect(await call("wrapped", "sections", "")).toEqual(["aaa", "bbb"]);
 });
 
+test("if one stream of a call is too large, the later ones can be sent again", async () => {
+  expect(await call("wrapped", "afterFailure", "")).toEqual([expect.stringContaining("at most 1 MiB"), ["later"]]);
+});
+
 test("a returned stub of a function has call, apply and bind", async () => {
   expect(await call("wrapped", "stubOfFunction", "")).toEqual([11, 12, 13, 14]);
 });

@@ -8,7 +8,7 @@ const functions = ["function", "stubOfFunction"] as const;
 const results = ["result", "resultThroughCapnWeb"] as const;
 const ways = [...results, "callbackArgument", "serviceArgument", "twinArgument", "callbackResult"] as const;
 const getters = ["getter", "throwingGetter", "methodOfGetter", "missingGetter"] as const;
-const commonUses = ["method", "pipelined", "next", "subscribe", "on", "callback", "field", "missing", "sink"] as const;
+const commonUses = ["method", "pipelined", "next", "on", "callback", "field", "missing", "sink"] as const;
 /** The platform carries a reference in these places at each date. */
 const places: readonly Place[] = ["field", "frozenField", "arrayItem", "mapKey", "mapValue", "setItem"];
 

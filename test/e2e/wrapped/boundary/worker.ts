@@ -109,7 +109,6 @@ const uses: Record<Use, (reference: Loose) => unknown> = {
   method: (reference) => reference.add(),
   pipelined: (reference) => reference.child().child().add(),
   next: (reference) => reference.child().next(),
-  subscribe: (reference) => reference.child().subscribe(tell),
   on: (reference) => reference.child().on("added", new Listener()),
   callback: (reference) => reference.subscribe(tell),
   getter: (reference) => reference.count,

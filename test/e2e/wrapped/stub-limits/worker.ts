@@ -125,7 +125,7 @@ const timeoutMs = 3000;
 
 const openCalls: Record<string, (stub: Loose, canceled: () => void) => Promise<unknown>> = {
   silent: (stub, cancel) => stub.add(new ReadableStream({ cancel })),
-  second: (stub, cancel) => stub.add(new IdentityTransformStream().readable, new ReadableStream({ cancel })),
+  second: (stub, cancel) => stub.add(new Blob(["first"]).stream(), new ReadableStream({ cancel })),
   response: (stub, cancel) => stub.add(new Response(new ReadableStream({ cancel }))),
   fetch: (stub, cancel) => stub.fetch("http://tally/", { method: "POST", body: new ReadableStream({ cancel }) }),
 };
@@ -181,6 +181,11 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
       return new ReadableStream({ pull }, { highWaterMark: 0 });
     };
     return await stubOf(env, order, { timeoutMs: Infinity }).texts(section(), section());
+  },
+  async afterFailure(env, order) {
+    const [stub, later] = [stubOf(env, order), new Blob(["later"]).stream()];
+    const failure = await stub.texts(new Blob([new Uint8Array(2_000_000)]).stream(), later).catch(String);
+    return [failure, await stub.texts(later)];
   },
   async stubOfFunction(env, order) {
     const add = await stubOf(env, order).adder();

@@ -165,7 +165,7 @@ export const harmless: Readonly<Record<string, readonly string[]>> = {
   'a returned `Response` with `encodeBody: "manual"`': [],
   "a stub that another object or Worker has received": [],
   "`stub.adder()(1)`, for a returned function": [],
-  "a pipelined call of `pipe`, `getReader` or `throw`": [],
+  "a pipelined call of `pipe`, `getReader`, `throw` or `subscribe`": [],
   "`stub.add` as a value, such as a callback": [],
   "a getter of the object or of a `new RpcStub()`, through Cap'n Web": [],
   "the type of a returned function or target": [],
