@@ -101,8 +101,15 @@ class Trial {
 
   /** All that clients can find. Remembered results are left out: one may be that of a line without an effect. */
   state(): string {
-    const rows = [...this.groups].flatMap((group) => group.content().split("\n"));
-    const kept = rows.filter((row) => !/^\["kv_(?:meta|remembered|session_commands)"/.test(row));
+    // A group is made when it is first called, even by a read. That is no effect, so a group without rows adds no line.
+    const isKept = (row: string): boolean => row !== "" && !/^\["kv_(?:meta|remembered|session_commands)"/.test(row);
+    const kept = [...this.groups].flatMap((group) =>
+      group
+        .content()
+        .split("\n")
+        .filter(isKept)
+        .map((row) => `${group.name} ${row}`),
+    );
     return [...kept, ...this.administered, this.worker.group.compactRevision].join("\n");
   }
 
