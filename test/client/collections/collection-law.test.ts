@@ -155,7 +155,12 @@ const copiesIntoEmptyField = {
 };
 const literalOfSibling = ({ pinned, ...board }: Any) => {
   const { name, count, color, price } = pinned ?? {};
-  return { ...board, pinned, live: pinned === null ? null : { name, count, color, price } };
+  // A function sees the schema's output: a trimmed name, the fallback of an unknown colour, and a rounded number. A new object gets those values.
+  const seen = {
+    color: color === "blue" ? "red" : color,
+    price: typeof price === "string" ? Number(price.slice(1)) : price,
+  };
+  return { ...board, pinned, live: pinned === null ? null : { name: name.trim(), count, ...seen } };
 };
 const orderOfCard: Change = (board, at) => ({
   ...board,
