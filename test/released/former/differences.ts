@@ -189,6 +189,11 @@ const changedIn080: readonly Difference[] = [
 
 const changedIn090: readonly Difference[] = [
   {
+    failure: /search-tables\S+ > searches find the same rows .*content_rowid=\.\.\. requires/,
+    unpromised:
+      "that the runtime accepts `content_rowid` without `content`. The newest one refuses it in the test's plain object",
+  },
+  {
     failure:
       /^test\/cli\/modes\S+ > .* reports each option that its mode does not declare: .* expected '--\S+ accepted'/,
     unpromised: "that the internal table `modes` repeats the options of a command with one mode",
