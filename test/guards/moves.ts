@@ -70,11 +70,11 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "write to private keys is no second state": [
     "backup/restore/plan",
-    "await refuseTwoStates(request, unfinished, archive, moment);",
+    "if (from.group === into.group) await refuseTwoStates(request, unfinished, archive, moment);",
     `const { pagesOf } = await import("../export/export.ts");
     const { value: items } = await pagesOf(store, new Uint8Array(0), {}).next();
     const last = (items ?? []).toSorted((one, other) => other.modRevision - one.modRevision)[0];
-    if (last?.key[0] !== 0x5f) await refuseTwoStates(request, unfinished, archive, moment);`,
+    if (from.group === into.group && last?.key[0] !== 0x5f) await refuseTwoStates(request, unfinished, archive, moment);`,
     unfinished,
     "private keys alone",
   ],

@@ -121,15 +121,17 @@ test("a transaction commits all its writes, although its functions, schemas and 
 
 test("a read waits for an earlier update whose function awaits only requests of the transaction", async () => {
   const slowly: Fetch = (input, init) =>
-    new Promise((resolve) => setTimeout(resolve, 50)).then(() => fetch(input, init));
+    new Promise((resolve) => setTimeout(resolve, 3000)).then(() => fetch(input, init));
   const distant = connect("http://localhost:8787", { fetch: slowly });
   const sums = distant.collection("sums/", z.number());
-  await Promise.all([sums.put("a", 1), sums.put("b", 5)]);
-  const [, read] = await distant.transaction((tx) =>
-    Promise.all([
-      sums.in(tx).update("a", async (a = 0) => a + ((await sums.in(tx).get("b")) ?? 0)),
-      sums.in(tx).get("a"),
-    ]),
+  await Promise.all([raft.put("sums/a", "1"), raft.put("sums/b", "5")]);
+  const [, read] = await inFastTime(() =>
+    distant.transaction((tx) =>
+      Promise.all([
+        sums.in(tx).update("a", async (a = 0) => a + ((await sums.in(tx).get("b")) ?? 0)),
+        sums.in(tx).get("a"),
+      ]),
+    ),
   );
   expect(read).toBe(6);
 });
