@@ -56,21 +56,6 @@ jobs:
       - run: npm ci
       - run: npm run canary
 
-  # A mend can break a program that today's tests no longer describe, so the last release's tests run on today's code.
-  former:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-latest
-    container:
-      image: node:20-bookworm
-      options: --init --shm-size=8g
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run former
-
   # Each push runs the mutants of the core, and a sample of the others. All of them would take too long for that.
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

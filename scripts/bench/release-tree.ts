@@ -3,8 +3,8 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { followMoves, readSource, type Source } from "../../test/released/former/moved-imports.ts";
 import { projectPath } from "../../test/support/source-tree.ts";
+import { followMoves, readSource, type Source } from "./moved-imports.ts";
 
 /** The meter includes two modules of the product: the platform's prices and the rules of its network. */
 const harness = [
@@ -22,7 +22,7 @@ export function writeReleaseTree(commit: string, folder: string): void {
   for (const path of harness) cpSync(join(projectPath, path), join(folder, path), { recursive: true });
   symlinkSync(join(projectPath, "node_modules"), join(folder, "node_modules"));
 
-  const source = withNewNames(readSource(folder, new Map()));
+  const source = withNewNames(readSource(folder));
   for (const file of globSync("test/**/*.ts", { cwd: folder })) {
     const path = join(folder, file);
     writeFileSync(path, followMoves(file, readFileSync(path, "utf8"), source));
@@ -33,7 +33,7 @@ export function writeReleaseTree(commit: string, folder: string): void {
 /** The simulated platform also serves features that the commit lacks. It takes only their names from today's source. */
 function withNewNames(source: Source): Source {
   const known = new Set([...source.exports.values()].flatMap((names) => [...names]));
-  const added = [...readSource(projectPath, new Map()).exports].map(
+  const added = [...readSource(projectPath).exports].map(
     ([path, names]) => [path.replace("src", "today"), new Set([...names].filter((name) => !known.has(name)))] as const,
   );
   return { ...source, exports: new Map([...source.exports, ...added]) };

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Bundles the Worker of a released commit, for tests in which it runs beside the present one: make.sh <commit> [replicated|client]
-# With the second argument it bundles the base class of replicated objects, or the client, instead.
+# With the second argument it bundles the library of replicated objects and state machines, or the client, instead.
 set -eu
 cd "$(dirname "$0")/../.."
 folder=$(mktemp -d)
@@ -8,7 +8,7 @@ trap 'rm -r "$folder"' EXIT
 git archive "$1" src | tar -x -C "$folder"
 ln -s "$PWD/node_modules" "$folder/node_modules"
 if [ "${2:-}" = replicated ]; then
-  names=$(grep -ow -E 'Replicated|replicas|replicate' "$folder/src/index.ts" | sort -u | tr '\n' ,)
+  names=$(grep -ow -E 'Replicated|replicas|replicate|movable|ReplicatedObject|raftGroup|exactlyOnce|allTables|digestTables' "$folder/src/index.ts" | sort -u | tr '\n' ,)
   echo "export { $names } from './index.ts';" > "$folder/src/worker.ts"
 elif [ "${2:-}" = client ]; then
   echo "export * from './client/index.ts';" > "$folder/src/worker.ts"

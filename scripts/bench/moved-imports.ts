@@ -1,27 +1,24 @@
 /**
- * Points the imports of a release's tests at the places that internal names have today.
+ * Points the imports of today's scenes at the places that internal names had in an earlier commit.
  *
- * Tests of a public surface still build their fake nodes from internal modules, which may move at any time. An import from an
- * entry point of the package stays as it is, because a name that is missing there is a break.
+ * The scenes build their nodes from internal modules, which may move at any time. An import from an entry point of the
+ * package stays as it is.
  */
 
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path/posix";
 
 export interface Source {
-  /** Today's path by the former one. */
-  readonly renamed: ReadonlyMap<string, string>;
   /** The values that each module exports. */
   readonly exports: ReadonlyMap<string, ReadonlySet<string>>;
   readonly entryPoints: ReadonlySet<string>;
 }
 
-export function readSource(root: string, renamed: Source["renamed"]): Source {
+export function readSource(root: string): Source {
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
   const files = globSync("src/**/*.ts", { cwd: root }).toSorted();
   const entries = read("package.json").matchAll(/"\.\/dist\/(.+)\.js"/g);
   return {
-    renamed,
     exports: new Map(files.map((file) => [file, exportsIn(read(file))])),
     entryPoints: new Set(Array.from(entries, ([, name]) => `src/${name}.ts`)),
   };
@@ -36,8 +33,7 @@ function exportsIn(text: string): Set<string> {
 /** @param file the path of `text` in the project */
 export function followMoves(file: string, text: string, source: Source): string {
   const folder = dirname(file);
-  const withFiles = text.replaceAll(/\bsrc\/[\w/-]+\.ts\b/g, (path) => source.renamed.get(path) ?? path);
-  return withFiles.replaceAll(
+  return text.replaceAll(
     /^(import|export) \{([^}]*)\} from "((?:\.\.\/)+src\/[^"]+)";/gm,
     (statement, keyword: string, list: string, specifier: string) => {
       const path = join(folder, specifier);
