@@ -1,0 +1,70 @@
+/**
+ * The SQL that a user's state machine gets.
+ *
+ * While a node sends a snapshot, it has an open cut: triggers that save each row before a command changes it. Only that
+ * node has them, and all nodes must get the same results. But the triggers can make a statement fail, and so can a
+ * disk. So this class restarts the node after an error that other nodes may not get.
+ */
+
+import { type Token, tokensOf } from "../../sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../state-machine.ts";
+import { messageOf } from "./refusals.ts";
+
+export type Bindings = readonly (SqlValue | Uint8Array)[];
+
+/** The database of a state machine, with its cut. */
+export interface MachineTables {
+  readonly sql: Sql;
+  /** Whether the triggers of a cut exist. */
+  readonly isCutOpen: boolean;
+  /** Runs a statement that writes while a cut is open. Its `rowsWritten` leaves out the rows that the cut saves. */
+  writeBesideCut<Row extends SqlRow>(text: string, tokens: readonly Token[], values: Bindings): SqlCursor<Row>;
+  /** Call it before each statement that may create, alter or drop something. */
+  defining(text: string): void;
+  /** Call it after statements of the state machine were rolled back, if the node goes on. */
+  undone(): void;
+}
+
+const definition = /\b(?:create|alter|drop)\b/i;
+const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
+/**
+ * A statement without one of these words does not run the triggers of a cut. `replace` is left out, because it is also
+ * a function, and the statement of that name has `into`.
+ */
+export const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
+/**
+ * The errors that every node gets alike: the triggers of a cut can't cause them, and do not change which rows remain
+ * after them.
+ */
+const commonError = /constraint failed|syntax error|no such |already exists/;
+
+export class MachineSql {
+  private readonly tables: MachineTables;
+  private readonly abort: (reason: string) => void;
+
+  constructor(tables: MachineTables, abort: (reason: string) => void) {
+    this.tables = tables;
+    this.abort = abort;
+  }
+
+  /** What `createStateMachine` receives. */
+  readonly sql: Sql = { exec: (statement, ...bindings) => this.exec(statement, bindings) };
+
+  /**
+   * An error of the disk or of a cut happens only on this node, and the state machine could catch it and continue with
+   * another result. So such an error ends the instance, and the next one applies the command as all other nodes do.
+   */
+  private exec<Row extends SqlRow>(statement: string, bindings: Bindings): SqlCursor<Row> {
+    const { tables } = this;
+    if (definition.test(statement)) tables.defining(statement);
+    const tokens = tables.isCutOpen ? tokensOf(statement) : [];
+    const meetsCut = tokens.some(({ key }) => writingWords.has(key));
+    try {
+      return meetsCut ? tables.writeBesideCut(statement, tokens, bindings) : tables.sql.exec(statement, ...bindings);
+    } catch (error) {
+      const reason = messageOf(error);
+      if (meetsCut ? !commonError.test(reason) : diskError.test(reason)) this.abort(`a statement failed: ${reason}`);
+      throw error;
+    }
+  }
+}
