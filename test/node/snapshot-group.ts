@@ -63,8 +63,6 @@ export class Member {
   readonly compared: Comparison[] = [];
   /** How often it has found its state to differ. */
   diverged = 0;
-  /** Whether it neither sends nor reads notes, like an earlier release. */
-  isOld = false;
   private readonly group: SnapshotGroup;
 
   constructor(id: NodeId, group: SnapshotGroup) {
@@ -122,7 +120,7 @@ export class Member {
         snapshotRefusal: (peer) => (this.group.hasRoom(this.group.node(peer)) ? null : "no room"),
       },
       send: (to, messages) => {
-        const note = this.isOld ? null : (this.driver?.replica.noteFor(to) ?? null);
+        const note = this.driver?.replica.noteFor(to) ?? null;
         this.group.put({ type: "messages", to, messages, note });
       },
       sendPart: (to, part) => this.group.put({ type: "part", from: this.id, to, part }),
@@ -248,10 +246,10 @@ export class SnapshotGroup {
   }
 
   arrive(event: Event): void {
-    const { driver, isOld } = this.node(event.to);
+    const { driver } = this.node(event.to);
     if (driver === null) return this.lose(event);
     if (event.type === "messages") {
-      if (!isOld) driver.receiveNote(event.messages[0]?.from ?? "", event.note, this.nowMs);
+      driver.receiveNote(event.messages[0]?.from ?? "", event.note, this.nowMs);
       driver.receive(event.messages, null, this.nowMs);
     } else if (event.type === "part") {
       this.arrived.push(event.part);

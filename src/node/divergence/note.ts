@@ -1,5 +1,5 @@
 /**
- * The header in which peers compare their states and pass on skipped entries, which releases up to 0.2.0 ignore.
+ * The header in which peers compare their states and pass on skipped entries.
  *
  * Nodes put a note, a small JSON object, into a header of the calls that they make anyway. In it the leader asks for
  * the digest (a hash) of one part of the state, which is a check, and a peer returns it in a report. A note also

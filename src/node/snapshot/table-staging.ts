@@ -103,7 +103,7 @@ export class TableStaging {
     if (!tables.includes(table)) throw new ForeignPageError(`this node has no table ${table}`);
     const shape = this.shapes.get(table) ?? readShape(this.sql, table);
     this.shapes.set(table, shape);
-    // Releases up to 0.2.0 send no rowids. The order depends on whether a column was added later.
+    // Other code may have created the sender's table without rowids. The order depends on whether a column was added later.
     const known = shape.columns.slice(Number(shape.hasHiddenKey && columns.length < shape.columns.length));
     if (columns.length !== known.length || !known.every((name) => columns.includes(name))) {
       throw new ForeignPageError(

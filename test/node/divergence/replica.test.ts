@@ -202,25 +202,25 @@ describe("without a majority for any state, nothing is replaced", () => {
   test.each([
     ["two nodes", ["n1", "n2"], null],
     ["three different nodes", ["n1", "n2", "n3"], null],
-    ["two nodes beside one of an earlier release", ["n1", "n2", "n3"], "n3"],
-  ])("of %s", (_, ids, old) => {
+    ["two nodes beside one that is down", ["n1", "n2", "n3"], "n3"],
+  ])("of %s", (_, ids, down) => {
     const group = groupOf(ids);
-    if (old !== null) group.node(old).isOld = true;
+    if (down !== null) group.node(down).crash();
     for (const id of ids.slice(1)) damage(group.node(id), id);
     const before = statesOf(group);
     group.pass(4000);
     expect(statesOf(group)).toEqual(before);
     expect(divergedOf(group)).toEqual([]);
-    const nodes = ids.filter((id) => id !== old);
+    const nodes = ids.filter((id) => id !== down);
     expect(group.node("n1").running.replica.divergence).toMatchObject({ state: "disputed", nodes });
   });
 
   test("until a further node decides", () => {
     const group = groupOf();
-    group.node("n3").isOld = true;
+    group.node("n3").crash();
     damage(group.node("n2"));
     group.pass(2000);
-    group.node("n3").isOld = false;
+    group.node("n3").start();
     group.pass(3000);
     expect(statesOf(group)).toEqual(Array(3).fill(written.join(" ")));
     expect(group.node("n1").running.replica.divergence).toBeNull();
@@ -288,16 +288,23 @@ function isAppend({ type }: { readonly type: string }): boolean {
 }
 
 describe("prepared commands on states that may differ", () => {
+  /** The digests of these nodes have another version, so they can't be compared. */
+  const withOtherCode = new WeakSet<Sql>();
+
   /** n1 has just become the leader, and has a command to propose. */
-  function upgraded(old: readonly string[], damaged: readonly string[], suspect = "n1"): SnapshotGroup {
+  function upgraded(others: readonly string[], damaged: readonly string[], suspect = "n1"): SnapshotGroup {
     const suspects = new Set<Sql>();
     const hooks = (sql: Sql) => ({
       prepare: (commands: readonly Uint8Array[]) => commands.map((one) => [one]),
       mayDiffer: () => suspects.has(sql),
+      digest: (from: string, work: number) => {
+        const part = createMachine(sql).digest?.(from, work);
+        return part && withOtherCode.has(sql) ? { ...part, version: "other" } : part;
+      },
     });
     const options = { idleAfterMs: 1000, createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks(sql)) };
     const group = new SnapshotGroup(["n1", "n2", "n3"], { keepEntries: 1000, maxEntries: 1000 }, options);
-    for (const id of old) group.node(id).isOld = true;
+    for (const id of others) withOtherCode.add(group.node(id).sql);
     group.elect("n1");
     group.write("n1", ...written);
     group.pass(20);
@@ -315,8 +322,8 @@ describe("prepared commands on states that may differ", () => {
     ["for one check if no state may differ", [], 10, 300, ""],
     ["without a suspicion only until a check finds no majority", ["n2", "n3"], 10, 600, ""],
     ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000, "n1"],
-  ])("wait %s", (_, old, heldMs, furtherMs, suspect) => {
-    const group = upgraded(old, [], suspect);
+  ])("wait %s", (_, others, heldMs, furtherMs, suspect) => {
+    const group = upgraded(others, [], suspect);
     group.pass(heldMs);
     expect(group.node("n1").words()).toBe(written.join(" "));
     group.pass(furtherMs);
@@ -373,7 +380,7 @@ describe("prepared commands on states that may differ", () => {
     const group = upgraded(["n3"], [damaged]);
     group.pass(15_000);
     expect(statesOf(group).join()).not.toContain("held");
-    group.node("n3").isOld = false;
+    withOtherCode.delete(group.node("n3").sql);
     group.pass(4000);
     expect(statesOf(group)).toEqual(Array(3).fill(expected.join(" ")));
   });

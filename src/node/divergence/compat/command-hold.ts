@@ -24,8 +24,6 @@ export interface CheckOutcome {
   readonly reports: readonly Report[];
   readonly hasMajority: boolean;
   readonly hasDifference: boolean;
-  /** Whether a node of a release up to 0.2.0 has responded during the check. */
-  readonly hasEarlierPeer: boolean;
 }
 
 export class CommandHold {
@@ -60,8 +58,8 @@ export class CommandHold {
     return !this.isIncomparable || isDisputed || nowMs < this.sinceMs + maxAwaitedMs;
   }
 
-  checked({ version, reports, hasMajority, hasDifference, hasEarlierPeer }: CheckOutcome): void {
-    const hasOtherCode = hasEarlierPeer || reports.some((report) => !["", version].includes(report.version));
+  checked({ version, reports, hasMajority, hasDifference }: CheckOutcome): void {
+    const hasOtherCode = reports.some((report) => !["", version].includes(report.version));
     this.isIncomparable = !hasMajority && (hasOtherCode || version === "");
     if (hasDifference || reports.some((report) => report.mayDiffer === true)) this.mayDiffer = true;
     else if (hasMajority || (hasOtherCode && version !== "")) this.mayDiffer ??= false;
