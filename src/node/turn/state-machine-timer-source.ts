@@ -82,12 +82,16 @@ export class StateMachineTimerSource {
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
   propose(current: () => StateMachine, preparation: Preparation, nowMs: number, capacity: Capacity): void {
-    // An unapplied command may have ended the timer, so it is read again from the current state.
-    if (this.raft.timerIsDue(nowMs)) this.tell(current());
+    // An unapplied command or a lost peer may have ended the timer, so it is read again from the current state.
+    if (this.raft.timerIsDue(nowMs)) {
+      this.isTold = false;
+      this.tell(current());
+    }
     this.nowMs = nowMs;
     if (!this.raft.timerIsDue(nowMs)) return;
     const machine = current();
-    if (preparation.isBehind) {
+    const { appliedIndex, lastIndex } = this.raft.log;
+    if (preparation.isBehind || (appliedIndex < lastIndex && machine.timerNeedsCause?.() === true)) {
       this.raft.deferTimer();
       return;
     }

@@ -66,11 +66,7 @@ class SmallStore {
     vi.clearAllTimers();
     const { disk, limit } = this;
     const { sql } = disk;
-    const [storage, machine, clock] = [
-      disk.storage(),
-      new KeyValueMachine(sql, { rules: newestRules }),
-      new MonotonicClock(),
-    ];
+    const [storage, machine, clock] = [disk.storage(), new KeyValueMachine(sql), new MonotonicClock()];
     const setAlarm = (atMs: number): Promise<void> => {
       clearTimeout(this.alarm);
       this.alarm = setTimeout(() => this.node.alarm(), atMs - Date.now());
