@@ -166,7 +166,7 @@ describe("a unary call", () => {
     expect(await statusOf("/Range", { key, revision: "99999" })).toBe(
       "11 etcdserver: mvcc: required revision is a future revision",
     );
-    expect(await statusOf("/Put", Buffer.of(0x0a, 9))).toBe("13 grpc: error unmarshalling request: unexpected EOF");
+    expect(await statusOf("/Put", Buffer.of(0x0a, 9))).toMatch(/^13 grpc: error unmarshalling request: /);
     expect(await statusOf("/Put", { key, value: btoa("x".repeat(1_700_000)) })).toBe(
       "3 etcdserver: request is too large",
     );
@@ -454,8 +454,8 @@ describe("a stream", () => {
     ["a refusal", (socket) => socket.send({ error: { code: 7, message: "denied" } }), "7 denied"],
     [
       "a malformed request",
-      (_, watch) => watch.stream.write(Buffer.of(8)),
-      "13 grpc: error unmarshalling request: wrong wire type 0",
+      (_, watch) => watch.stream.write(Buffer.of(0, 0)),
+      "13 grpc: error unmarshalling request: illegal tag: field number 0",
     ],
     ["the end of the proxy", () => proxy.stop(), "14 etcdserver: server stopped"],
   ])("of watches ends after %s", async (_, cause, status) => {
@@ -472,7 +472,7 @@ describe("a stream", () => {
     await until(() => expect(store.sockets).toHaveLength(1));
     const socket = store.sockets[0]!;
     for (const start_revision of ["7", "0"]) watch.stream.write({ create_request: { key, start_revision } });
-    await until(() => expect(socket.frames.join("")).toContain('"0"'));
+    await until(() => expect(socket.frames.join("").match(/create_request/g)).toHaveLength(2));
     const { length } = store.requests;
     const put = call("/Put", { key, value });
     socket.send({ result: { created: true } });

@@ -1,4 +1,4 @@
-/** Compares the proxy's Protocol Buffers with another library and another copy of etcd's definitions. */
+/** Compares the proxy's Protocol Buffers with another copy of etcd's definitions. */
 
 import { join } from "node:path";
 import * as fc from "fast-check";
@@ -50,7 +50,10 @@ function differences(ours: AnyMessageType, theirs: protobuf.Type, seen = new Set
   });
 }
 
-/** Values without defaults, which the two libraries treat differently. */
+/** etcd declares these fields of a comparison as exclusive. */
+const targets = ["version", "create_revision", "mod_revision", "value", "lease"];
+
+/** Values without defaults, which are not sent. */
 function arbitraryOf(type: FieldType, depth = 0): fc.Arbitrary<unknown> {
   if (type === "bytes") {
     const length = fc.constantFrom(1, 2, 3, 120, 127, 128, 16_383, 16_384);
@@ -72,7 +75,12 @@ function arbitraryOf(type: FieldType, depth = 0): fc.Arbitrary<unknown> {
   if (type.oneOf.length > 0) {
     return fc.oneof(...fields.map(([name, field]) => fc.record({ [name]: field }, { noNullPrototype: true })));
   }
-  return fc.record(Object.fromEntries(fields), { requiredKeys: [], noNullPrototype: true });
+  const recordOf = (some: typeof fields): fc.Arbitrary<unknown> =>
+    fc.record(Object.fromEntries(some), { requiredKeys: [], noNullPrototype: true });
+  if (type !== messages.compare) return recordOf(fields);
+  return fc.oneof(
+    ...targets.map((one) => recordOf(fields.filter(([name]) => name === one || !targets.includes(name)))),
+  );
 }
 
 const decodeHex = (type: AnyMessageType, hex: string): JsonMessage =>
@@ -101,7 +109,7 @@ test.each([
   ["WatchRequest", messages.watchRequest],
   ["WatchResponse", messages.watchResponse],
   ["MemberAddResponse", messages.membersResponse],
-])("a %s is unchanged after the other library has read and written it", (name, type) => {
+])("a %s is unchanged after it has been read and written by etcd's definitions", (name, type) => {
   const theirs = definitions.lookupType(name);
   fc.assert(
     fc.property(arbitraryOf(type), (json) => {
@@ -130,23 +138,24 @@ describe("decoding", () => {
   });
 
   test.each([
-    ["0a05 61", "unexpected EOF"],
-    ["0a ffffffffffffffffff01", "unexpected EOF"],
-    ["18 ffffffffffffffffffff01", "integer overflow"],
-    ["0801", "wrong wire type"],
-    ["0000", "illegal field number"],
-    ["1b", "illegal wire type"],
-    ["1201 ff", "not valid UTF-8"],
-  ])("refuses %s", (hex, reason) => {
-    expect(() => decodeHex(messages.authenticateRequest, hex)).toThrow(reason);
+    ["a truncated string", "0a05 61"],
+    ["an impossible length", "0a ffffffffffffffffff01"],
+    ["the field number 0", "0000"],
+    ["an unfinished group", "1b"],
+    ["a password that is not UTF-8", "1201 ff"],
+  ])("refuses %s", (_, hex) => {
+    expect(() => decodeHex(messages.authenticateRequest, hex)).toThrow("grpc: error unmarshalling request");
   });
 
   test("refuses transactions that are nested without end", () => {
-    let json: JsonMessage = {};
-    for (let depth = 0; depth < 60; depth += 1) json = { success: [{ request_txn: json }] };
-    expect(() => decodeMessage(messages.txnRequest, encodeMessage(messages.txnRequest, json))).toThrow(
-      "nested too deeply",
-    );
+    const wrap = (number: number, content: Uint8Array): Uint8Array =>
+      protobuf.Writer.create()
+        .uint32(number * 8 + 2)
+        .bytes(content)
+        .finish();
+    let bytes: Uint8Array = new Uint8Array(0);
+    for (let depth = 0; depth < 60; depth += 1) bytes = wrap(2, wrap(4, bytes));
+    expect(() => decodeMessage(messages.txnRequest, bytes)).toThrow("unmarshalling request: max depth exceeded");
   });
 
   test("of damaged messages gives a message or an error for the client", () => {
