@@ -84,11 +84,6 @@ export abstract class JsonSplitter {
     return this.isOpen ? this.begun + this.parts.join("") + this.piece.slice(this.start, this.at) : "";
   }
 
-  /** The piece from the current character on. */
-  protected get unread(): string {
-    return this.piece.slice(this.at);
-  }
-
   /** Opens a value at the current character. */
   protected begin(): void {
     this.start = this.at;

@@ -10,18 +10,8 @@ import {
 } from "../../src/console/data/json.ts";
 import { diffLines, foldLines, indentJson } from "../../src/console/data/values.ts";
 
-test.each([
-  ['{\n"a": 1,\n}', 3, "a name in double quotes"],
-  ['{\n"a": 1\n"b": 2}', 3, "a comma or }"],
-  ['{"a" 1}', 1, "a colon"],
-  ["[[],\n{},\n01]", 3, "a value"],
-  ["[1,]", 1, "a value"],
-  ['["a\nb"]', 1, "a value"],
-  ["[\n1", 2, "a comma or ]"],
-  ["{}\n{}", 2, "the end of the text"],
-  ["", 1, "a value"],
-])("the mistake in %j is in line %i", (text, line, expected) => {
-  expect(findJsonSyntaxError(text)).toEqual({ line, advice: `expected ${expected}` });
+test.each(['{\n"a": 1,\n}', '{"a" 1}', "{}\n{}", ""])("the mistake in %j has the parser's message", (text) => {
+  expect(() => JSON.parse(text)).toThrow(new SyntaxError(findJsonSyntaxError(text) ?? "none"));
 });
 
 test("valid JSON has no mistake", () => {

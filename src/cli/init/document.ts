@@ -1,7 +1,7 @@
 /** Edits a JSON, JSONC or TOML file in place, so that its comments and its layout stay. */
 
-import { readFileSync } from "node:fs";
 import { CliError, exitCode } from "../exit.ts";
+import { readSource } from "../files/decode-text.ts";
 import { jsonc } from "./jsonc.ts";
 import type { Path, Syntax } from "./syntax.ts";
 import { toml } from "./toml.ts";
@@ -24,7 +24,7 @@ export class Document<Content> implements FileChange {
   private readonly lineEnd: string;
   private body: string;
 
-  constructor(file: string, text = readFileSync(file, "utf8")) {
+  constructor(file: string, text = readSource(file)) {
     this.file = file;
     this.syntax = file.endsWith(".toml") ? toml : jsonc;
     this.byteOrderMark = text.startsWith("\uFEFF") ? "\uFEFF" : "";

@@ -7,10 +7,11 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { parse, type ParserPlugin } from "@babel/parser";
 import { CliError, exitCode } from "../exit.ts";
+import { readSource } from "../files/decode-text.ts";
 import type { FileChange } from "./document.ts";
 import { manual } from "./plan.ts";
 import { insert } from "./syntax.ts";
@@ -39,7 +40,7 @@ const packageName = "durable-raft";
 export function readEntry(folder: string, main = ""): Entry | undefined {
   const file = resolve(folder, main);
   if (!/\.m?[jt]sx?$/.test(main) || !existsSync(file) || isGenerated(folder, main)) return undefined;
-  const text = readFileSync(file, "utf8");
+  const text = readSource(file);
   try {
     return parseEntry({ file, text, changes: [] });
   } catch (error) {

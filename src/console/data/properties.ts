@@ -46,7 +46,7 @@ function lifetimeIn(text: string): Properties["lifetime"] {
 function metadataIn(text: string): string {
   if (text === "") return "null";
   const syntaxError = findJsonSyntaxError(text);
-  if (syntaxError !== null) throw new Error(`The metadata is not valid JSON: ${syntaxError.advice}.`);
+  if (syntaxError !== null) throw new Error(`The metadata is not valid JSON: ${syntaxError}.`);
   return text
     .replaceAll(/[\t\r\n]+/g, " ")
     .replaceAll(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);

@@ -145,13 +145,9 @@ describe("a batch", () => {
   test.each([
     ["", "invalid_body", "The body must have one or more lines of JSON."],
     ["\n", "invalid_body", "The body must have one or more lines of JSON."],
-    [`${put("a")}\n{"put":`, "invalid_body", `Line 2 must be JSON. Column 8: the text ends early. ${whole}`],
-    [`{\n  "put":`, "invalid_body", `Line 1 must be JSON. Column 2: the text ends early. ${whole}`],
-    [
-      `${put("a")},\n${put("b")}`,
-      "invalid_body",
-      `Line 1 must be JSON. Column 32: more text follows the end of the value. ${whole}`,
-    ],
+    [`${put("a")}\n{"put":`, "invalid_body", `Line 2 must be JSON. Unexpected end of JSON input. ${whole}`],
+    [`{\n  "put":`, "invalid_body", `Line 1 must be JSON. ${parserMessage("{")}. ${whole}`],
+    [`${put("a")},\n${put("b")}`, "invalid_body", `Line 1 must be JSON. ${parserMessage(`${put("a")},`)}. ${whole}`],
     [`${put("a")}\n\n7`, "invalid_body", "Line 3 must be a JSON object."],
     [`[\n${put("a")}\n]`, "invalid_body", "The body must have one operation per line, not a list."],
     [`${put("a")}${put("b")}`, "invalid_body", expect.stringContaining("--data-binary") as string],
@@ -262,3 +258,11 @@ describe("a batch in a session whose answer is lost", () => {
     expect(await (await client.get("/v1/kv/n")).text()).toBe("1");
   });
 });
+
+function parserMessage(text: string): string {
+  try {
+    return `valid: ${typeof JSON.parse(text)}`;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}

@@ -110,7 +110,8 @@ test("the leases of etcd get the lifetime that the request names", async () => {
 test.each([
   ['[{"name":"a"}]', "wrangler kv bulk get"],
   ['[{"key":"a","value":"1"},{"key":"b"', "The dump ends early, after 1 values."],
-  ['[{"key":"a","value":"1"} {"key":"b","value":"2"}]', "Value 1 must be JSON. Column 25"],
+  ['[{"key":"a","value":"1"} {"key":"b","value":"2"}]', "Value 1 must be JSON. Unexpected non-whitespace character"],
+  ['```json\n[{"key":"a","value":"1"}]\n```', "begins with a Markdown code fence"],
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
   ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "unmatched bracket"],

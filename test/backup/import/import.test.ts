@@ -85,7 +85,7 @@ describe("an import", () => {
         lines.with(7, lines[7]?.replace("value 6", "value 7") ?? ""),
         "Line 254.checksum does not match the preceding lines",
       ],
-      [lines.with(7, lines[7]?.slice(0, 20) ?? ""), "Line 8 must be JSON. Column 21: the text ends within a string."],
+      [lines.with(7, lines[7]?.slice(0, 20) ?? ""), "Line 8 must be JSON. Unterminated string in JSON"],
       [
         lines.with(0, lines[0]?.replace(":1,", ":3,") ?? ""),
         "Line 1.format is 3, and this version reads formats 1 and 2.",

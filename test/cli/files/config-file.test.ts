@@ -59,7 +59,7 @@ test.each([
   ],
 ])("%s: %j is read, also as Windows saves it", (ending, text, expected) => {
   const windows = `\uFEFF${text.replaceAll("\n", "\r\n")}`;
-  for (const file of [text, windows, Buffer.from(windows, "utf16le")]) expect(read(ending, file)).toEqual(expected);
+  for (const file of [text, windows]) expect(read(ending, file)).toEqual(expected);
 });
 
 test("--flatten makes a key of each nested value", () => {

@@ -180,8 +180,8 @@ describe("JSON", () => {
   });
 
   test.each<[string, string, RegExp]>([
-    ["a comma too many", '{\n "a": 1,\n}', /Line 3: This is not valid JSON/],
-    ["a missing end", '{"a": 1', /ends too early/],
+    ["a comma too many", '{\n "a": 1,\n}', /^This is not valid JSON.*line 3/],
+    ["a missing end", '{"a": 1', /not valid JSON. Expected ',' or '}'/],
     ["an object that can be one entry or two", '{"key":"a","value":"b"}', /--format ndjson/],
     ["an entry without a key", '[{"key":null,"value":"c"}]', /has no key.\n.*--skip-without-key/],
     ["a long number", '[{"key":"a","value":"b","metadata":{"id":12345678901234567890}}]', /2\^53.\n.*raftctl restore/],
@@ -301,9 +301,8 @@ describe("null", () => {
   });
 });
 
-test.each([
-  ["json", '{"a":"VALUE"}'],
-  ["env", 'A="VALUE"'],
-] as const)("a value that is too long to be parsed is refused as such in %s", (format, text) => {
-  expect(refusal(text.replace("VALUE", "x".repeat(10_000_000)), format)).toContain("too long");
+test("a very long value is read from JSON, and refused as too long in an .env file", () => {
+  const value = "x".repeat(10_000_000);
+  expect(readRecords(Buffer.from(`{"a":"${value}"}`), "json", {})[0]?.value.length).toBe(value.length);
+  expect(refusal(`A="${value}"`, "env")).toContain("too long");
 });

@@ -9,7 +9,6 @@ import { Restorer } from "./restorer.ts";
 const value = "v".repeat(100_000);
 const keys = Array.from({ length: 12 }, (_, at) => `k/${at + 10}`);
 const list = (record: (key: string) => object): string => JSON.stringify(keys.map(record));
-const utf16 = (text: string): Uint8Array => new Uint8Array(Uint16Array.from(text, (one) => one.charCodeAt(0)).buffer);
 const etcd = `{"header":{"revision":900},"kvs":${list((key) => ({ key: btoa(key), value: btoa(value), lease: 7 }))}}`;
 
 /** All keys share a lease, which was renewed while they were saved. */
@@ -35,7 +34,7 @@ test.each([
   ["the backup of a prefix", backupOf(value, "k/")],
   ["etcd's JSON", etcd],
   ["Consul's export", list((key) => ({ key, flags: 3, value: btoa(value) }))],
-  ["a list in UTF-16", utf16(`\uFEFF${list((key) => ({ key, value, expiration_ttl: 600, metadata: ["é"] }))}`)],
+  ["a list with a byte order mark", `\uFEFF${list((key) => ({ key, value, expiration_ttl: 600, metadata: ["é"] }))}`],
   ["a bulk read", JSON.stringify(Object.fromEntries(keys.map((key) => [key, { value }])))],
 ])("%s in parts gives the state of one request", async (kind, file) => {
   const [parts, whole] = [new Restorer(), new Restorer()];
