@@ -89,7 +89,7 @@ function compare(ledger: readonly Line[], rows: Map<number, string>): void {
   expect([...rows], "rows that no call accounts for").toEqual([]);
 }
 
-function disturb(scene: Scene, random: Random, classes: readonly NodeClass[]): void {
+export function disturb(scene: Scene, random: Random, classes: readonly NodeClass[]): void {
   scene.heal();
   const id = random.chance(0.6) ? (scene.leader() ?? "n1") : random.pick(ids);
   const sometimes =

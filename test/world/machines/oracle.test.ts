@@ -1,0 +1,74 @@
+/** Tests that each node of a drawn state machine holds what a plain SQLite database holds, after drawn stories. */
+
+import { test } from "vitest";
+import { Random } from "../../sim/random.ts";
+import { isLong, seeds } from "../../support/extent.ts";
+import { DrawnMachine, type TraitName, traits } from "./drawn-machine.ts";
+import { type EpisodeName, episodes } from "./episodes.ts";
+import { Oracle } from "./oracle.ts";
+import { inScene } from "./scene.ts";
+
+/** The draws that the library does not pass yet. */
+const pending: readonly (TraitName | EpisodeName)[] = [
+  "foreign keys and triggers",
+  "virtual tables",
+  "a table that is not listed",
+  "no list of tables",
+  "migrations by commands",
+  "a start that throws",
+  "a caught error of a type",
+  "time and chance",
+  "shared buffers",
+  "a query that writes",
+  "commands that throw",
+  "rows that are not read",
+  "days of time",
+  "a full group",
+  "a restore whose other nodes are cut off",
+  "a restore whose last step arrives late",
+  "deletions, and two creations at once",
+  "two restores at once",
+];
+
+const allTraits = (Object.keys(traits) as TraitName[]).filter((name) => !pending.includes(name));
+const allEpisodes = (Object.keys(episodes) as EpisodeName[]).filter((name) => !pending.includes(name));
+
+function play(seed: number, names: readonly TraitName[], story: readonly EpisodeName[]): Promise<void> {
+  const oracle = new Oracle(seed, new DrawnMachine(names));
+  return inScene(oracle.scene, async () => {
+    await oracle.check();
+    for (const name of story) {
+      try {
+        await episodes[name](oracle);
+        await oracle.check();
+      } catch (error) {
+        if (error instanceof Error) error.message = `In "${name}", with ${names.join(", ")}: ${error.message}`;
+        throw error;
+      }
+    }
+  });
+}
+
+/** The two stories of a seed have all traits between them. */
+function drawTraits(seed: number, half: number): readonly TraitName[] {
+  const shuffled = new Random(seed, "traits").shuffle(allTraits.filter((name) => name !== "predicted results"));
+  return shuffled.filter((_, at) => at % 2 === half);
+}
+
+const drawStory = (seed: number) => new Random(seed, "episodes").shuffle(allEpisodes);
+
+test.each(seeds({ share: 2, all: 120 }))("each node holds what a plain database holds (seed %i)", (seed) =>
+  play(seed, drawTraits(Math.ceil(seed / 2), seed % 2), drawStory(seed)),
+);
+
+test.each(seeds({ share: 1, all: 30 }))(
+  "the same holds for plain commands with predicted results (seed %i)",
+  (seed) => {
+    // Only `exactlyOnce` guards a command against these.
+    const unguarded: readonly TraitName[] = ["time and chance", "commands that throw"];
+    const names = drawTraits(seed, 0).filter((name) => !unguarded.includes(name));
+    return play(seed, [...names, "predicted results"], drawStory(seed));
+  },
+);
+
+test.runIf(isLong).each(allTraits)("the same holds for a machine with only %s", (name) => play(1, [name], allEpisodes));
