@@ -103,8 +103,7 @@ export class NodeTables {
 
   /**
    * Deletes everything but the mark that keeps the group from beginning here again, up to an epoch. The mark is a view, which
-   * needs no page of its own. It has the name of the table that every node has, so 0.1.0, which does not know the
-   * mark, fails to start a node here.
+   * needs no page of its own. It has the name of the table that every node has, so no node can be created beside it.
    */
   erase(epoch: number): Promise<void> {
     const last = this.existing() !== null && this.epoch() === epoch ? this.describeMembers() : null;

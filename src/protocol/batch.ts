@@ -22,11 +22,11 @@ export const maxBatchAnswerBytes = 16 * 1024 * 1024;
 
 /**
  * A request header: the caller may repeat the whole batch, so the leader proposes no command after one that it has
- * refused. Otherwise the repetition would apply that command after the later ones. Nodes before 0.3.0 ignore it.
+ * refused. Otherwise the repetition would apply that command after the later ones.
  */
 export const linesHeader = "x-raft-lines";
 
-/** Request: the caller needs no results, so the leader keeps none. Nodes before 0.3.0 ignore it. */
+/** Request: the caller needs no results, so the leader keeps none. */
 export const noResultsHeader = "x-raft-no-results";
 
 const [doneMark, refusedMark] = [1, 0];

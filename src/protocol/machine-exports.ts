@@ -8,7 +8,7 @@
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";
 
-/** They take an `ExportRequest` and an `ImportRequest`. Releases before 0.9.0 refuse both. */
+/** They take an `ExportRequest` and an `ImportRequest`. */
 export const transferPath = { export: "/export-state", import: "/import-state" } as const;
 
 /**

@@ -20,7 +20,7 @@ export interface VoterAnswer {
 
 /**
  * The body of a call to `internalPath.confirm` after voters have returned different results at the same index. The
- * leader then compares the nodes' whole states. Releases before 0.4.0 ignore it.
+ * leader then compares the nodes' whole states.
  */
 export const votersDiffer = Uint8Array.of(1);
 

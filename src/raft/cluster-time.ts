@@ -15,7 +15,7 @@ import type { RaftLog } from "./log.ts";
 import type { OtherClocks } from "./other-clocks.ts";
 import type { ElectionTiming } from "./timing.ts";
 
-/** What a node with `RaftOptions.keepLeader` stores of its leadership. Releases before 0.3.0 ignore it, and store none. */
+/** What a node with `RaftOptions.keepLeader` stores of its leadership. Releases before 0.3.0 have stored none. */
 export interface KeptLeadership {
   /** At a follower: its leader. */
   readonly leader?: NodeId;
@@ -40,7 +40,7 @@ export interface QuiescentState extends KeptLeadership {
   readonly attempts?: unknown;
 }
 
-/** The cluster time as an active node has known it. Releases before 0.4.0 ignore it, and store none. */
+/** The cluster time as an active node has known it. Releases before 0.4.0 have stored none. */
 export interface KnownTime {
   /** The term of the leader whose clock it is. */
   readonly term: number;

@@ -68,7 +68,14 @@ test("a node that joins anew is not removed because the one before it was", asyn
   openStorage();
   const { voters, learners } = first;
   const { groupId } = stored.identity;
-  const request = { groupId, first: { voters, learners }, storageIds: {}, appliedIndex: 9, force: false };
+  const request = {
+    groupId,
+    first: { voters, learners },
+    storageIds: {},
+    appliedIndex: 9,
+    force: false,
+    locationHint: null,
+  };
   join({ storage, membership }, { group: "g", node: "n1" }, request);
   refuse({ code: "removed", message: "n1 is not a member of the group", appliedIndex: 9, leader: "n2", members: [] });
   expect(await call).toMatchObject({ result: "unreachable" });

@@ -49,20 +49,6 @@ test("the new nodes of an upgraded group get the state of the former ones", asyn
   for (const { id } of nodes) expect(objectOf(id).node?.driver.replica.divergence).toBeNull();
 });
 
-test("a node that has refused a snapshot for its new tables takes it after its upgrade", async ({ task }) => {
-  for (const id of ids) objectOf(id).resize(3_000_000);
-  objectOf("n4").nodeClass = (await loadRelease("75fb1e0", task.id)).KeyValueNode;
-  expect(await ask("POST", "/leases?ttl=1h")).toMatchObject({ status: 201 });
-  // The log can't keep this value.
-  expect(await ask("PUT", "/kv/large", "x".repeat(800_000))).toMatchObject({ status: 201 });
-  expect(await ask("POST", "/cluster/members", { id: "n4", role: "learner" })).toMatchObject({ status: 200 });
-  await system.pass(2000);
-  expect((await ask("GET", "/cluster"))?.text).toContain("this node has no table");
-  Object.assign(objectOf("n4"), { nodeClass: KeyValueNode }).crash();
-  await system.pass(3000);
-  expect(await ask("GET", "/kv/large?node=n4")).toMatchObject({ status: 200 });
-});
-
 test("in a dispute a new node gets the state of the leader that the operator has chosen", async () => {
   expect(await ask("PUT", "/kv/order", 1)).toMatchObject({ status: 201 });
   await system.pass(1000);

@@ -161,7 +161,7 @@ async function putGroup(
   if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
   const { status } = await cluster.leaderStatus(timed());
   refuseMoves(status.members, nodes);
-  const before = status.settings ?? {};
+  const before = status.settings;
   const settings = changeSettings(before);
   if (JSON.stringify(settings) !== JSON.stringify(before)) {
     const change: ChangeRequest = { changes: [], force: false, settings };
@@ -227,5 +227,5 @@ function groupJson(group: string, status: NodeStatus | null): object {
 function stateJson(status: NodeStatus | null): object {
   if (status === null) return { state: "unreachable", leader: null, bytes: null };
   const { quiescent, leader, store } = status;
-  return { state: quiescent ? "idle" : "active", leader, bytes: store?.bytes ?? null };
+  return { state: quiescent ? "idle" : "active", leader, bytes: store.bytes };
 }

@@ -261,12 +261,12 @@ export async function backUp(
   // If a bucket lock prevents the settings from being replaced, only a new copy can store the current ones.
   const hasSetup = await archive.putSetup(newest.id, setupOf(status));
   if (!hasSetup && copyEveryDays > 0) return await backUp(cluster, target, archive, { copyEveryDays: 0, keepDays });
-  await markSaved(cluster, target, status.settings ?? {}, lastOf(newest).revision);
+  await markSaved(cluster, target, status.settings, lastOf(newest).revision);
   const horizonMs = Date.now() - keepDays * dayMs;
   const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
   // Without its backup, a running or interrupted restore would leave its target between two states.
   const resumableMs = Date.now() - idempotencyWindowMs;
-  const unfinished = recordsIn(status.settings?.marks, "unfinished");
+  const unfinished = recordsIn(status.settings.marks, "unfinished");
   const due = expired(own, horizonMs).filter((backup) => !unfinished.some((state) => hasState(backup, state)));
   const inUse = due.length > 0 ? await archive.restoredSince(resumableMs) : new Set();
   for (const { id } of due) if (!inUse.has(id)) await archive.delete(id);

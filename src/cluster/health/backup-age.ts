@@ -90,8 +90,8 @@ export async function readBackupNote(env: Env, group: string): Promise<BackupNot
 }
 
 export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {
-  const starts = statuses.flatMap(({ usage }) => usage?.firstMs ?? []);
-  const unfinishedMs = recordsIn(newest?.status.settings?.marks, "unfinished").map(({ timeMs }) => timeMs);
+  const starts = statuses.map(({ usage }) => usage.firstMs);
+  const unfinishedMs = recordsIn(newest?.status.settings.marks, "unfinished").map(({ timeMs }) => timeMs);
   return {
     epoch: epochOf(newest?.status.groupId ?? ""),
     firstMs: starts.length === 0 ? null : Math.min(...starts),

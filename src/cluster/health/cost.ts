@@ -36,7 +36,7 @@ const monthMs = 30 * 24 * 3_600_000;
 const minCountedMs = 60_000;
 
 export function usageOf(statuses: readonly NodeStatus[]): GroupUsage {
-  return statuses.flatMap(({ usage, store }) => (usage === undefined ? [] : [{ ...usage, bytes: store?.bytes ?? 0 }]));
+  return statuses.map(({ usage, store }) => ({ ...usage, bytes: store.bytes }));
 }
 
 /** Null if no node has reported its usage. */

@@ -132,7 +132,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
       election_max_ms: Math.round(timing.electionMaxMs),
     },
     lease: lease === undefined ? null : { max_clock_drift_ms: lease.maxClockDriftMs, remaining_ms: lease.remainingMs },
-    store: store && { bytes: store.bytes, limit: store.limit, full: store.isFull, full_in_ms: store.fullInMs },
+    store: { bytes: store.bytes, limit: store.limit, full: store.isFull, full_in_ms: store.fullInMs },
     paused: paused && { reason: paused.reason, entry: paused.entry, remaining_ms: paused.remainingMs },
     failed: failed && { entry: failed.index, reason: failed.reason },
     skipped: skipped?.map(({ index }) => index),

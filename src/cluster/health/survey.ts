@@ -250,7 +250,7 @@ async function ask(
     health: healthOf(state, [], target.members, unheard),
     nodes,
     usage: usageOf(report.statuses),
-    storedRules: report.statuses.flatMap(({ storedRules }) => storedRules ?? []),
+    storedRules: report.statuses.map(({ storedRules }) => storedRules),
   };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
 }

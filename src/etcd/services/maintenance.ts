@@ -47,8 +47,7 @@ export async function status(call: Call): Promise<Sent<typeof statusResponse>> {
   const reporting = { members: members.filter((member) => member.id === id), once: true };
   const isBehind = Number(near.position.index) < log.appliedIndex;
   const found = isBehind ? await storeStatus(call, reporting).catch(() => near) : near;
-  // Nodes before 0.2.0 do not send the size of their storages.
-  const dbSize = store?.bytes ?? found.sizeBytes;
+  const dbSize = store.bytes;
   return {
     header: header(call, { position: report.position, revision: found.revision }),
     version: etcdVersion,
@@ -59,11 +58,11 @@ export async function status(call: Call): Promise<Sent<typeof statusResponse>> {
     raftAppliedIndex: log.appliedIndex,
     errors: [
       ...(leader === null ? ["etcdserver: no leader"] : []),
-      ...(store?.isFull === true ? ["etcdserver: mvcc: database space exceeded"] : []),
+      ...(store.isFull ? ["etcdserver: mvcc: database space exceeded"] : []),
     ],
     // Free pages are not counted.
     dbSizeInUse: dbSize,
-    ...(store !== undefined && { dbSizeQuota: store.limit }),
+    dbSizeQuota: store.limit,
     isLearner: members.some((member) => member.id === id && member.role === "learner"),
   };
 }
@@ -73,7 +72,7 @@ export async function alarm(call: Call, request: Received<typeof alarmRequest>):
   if (request.action === "ACTIVATE") throw unimplemented("only the nodes can raise alarms");
   if (request.action === "DEACTIVATE" || request.alarm === "CORRUPT") return {};
   const { nodes, newest } = await reportGroup(call.cluster, call.target);
-  const full = nodes.filter(({ report }) => "status" in report && report.status.store?.isFull === true);
+  const full = nodes.filter(({ report }) => "status" in report && report.status.store.isFull);
   if (newest === undefined || full.length === 0) return {};
   const alarms = full.map(
     ({ member }) => ({ memberID: memberIdOf(call.target.group, member.id), alarm: "NOSPACE" }) as const,

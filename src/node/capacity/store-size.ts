@@ -73,15 +73,12 @@ interface Report {
  */
 export class PeerSizes {
   private readonly reports = new Map<NodeId, Report>();
-  /** The peers whose last call had no size, which shows that they run 0.1.0. */
-  readonly ofFirstRelease = new Set<NodeId>();
 
-  /** Called with the header of a peer's response or snapshot. Releases that do not know the header send none. */
+  /** Called with the header of a peer's response or snapshot. */
   heard(peer: NodeId, header: string | null): void {
     const size = decodeStoreSize(header);
     if (size === null) this.reports.delete(peer);
     else this.reports.set(peer, { size, silentSinceMs: null });
-    if (size !== null) this.ofFirstRelease.delete(peer);
   }
 
   /**
@@ -91,7 +88,6 @@ export class PeerSizes {
   called(peer: NodeId, header: string | null): void {
     const silentSinceMs = this.reports.get(peer)?.silentSinceMs ?? null;
     this.heard(peer, header);
-    if (header === null) this.ofFirstRelease.add(peer);
     if (silentSinceMs !== null) this.failed(peer, silentSinceMs);
   }
 

@@ -169,7 +169,7 @@ export class LeaderSurvey {
     let [isReversed, cleanRounds] = [false, 0];
     const isWell = async (voter: NodeId): Promise<boolean> => {
       if (!isReversed) return await this.respondsInTime(voter);
-      // A leader of a release up to 0.2.0 makes no report, so an ordinary probe decides then.
+      // A leader whose clock lags can't report, so an ordinary probe decides then.
       return (await this.host.peers.callsBack(voter)) ?? (voter === leader && (await this.respondsInTime(voter)));
     };
     const probeOther = async (voter: NodeId): Promise<void> => {

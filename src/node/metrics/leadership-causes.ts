@@ -36,8 +36,6 @@ export class LeadershipCauses {
 
   /**
    * After an outage or a removal, callers can't ask the former leader for its cause. So its successor reports it.
-   *
-   * @param cause null from a leader of 0.7.0 or earlier
    */
   transferReceived(term: number, cause: string | null): void {
     if (cause !== null) this.received = { term, cause };

@@ -25,10 +25,7 @@ export interface Replacement {
   readonly stage: "planned" | "added" | "swapped";
   /** When the stage began. */
   readonly sinceMs: number;
-  /**
-   * Present if the old node is a healthy stand-in, and the replacement returns its seat to the original node. A leader
-   * of 0.3.0 cancels such a replacement.
-   */
+  /** Present if the old node is a healthy stand-in, and the replacement returns its seat to the original node. */
   readonly isReturn?: true;
   /** See `Seat.hasLed`. */
   readonly hasLed?: boolean;
@@ -74,7 +71,6 @@ export interface RepairState {
   readonly failed: readonly string[];
   /** When the group last became whole. Null if an attempt has begun since. */
   readonly wholeAtMs: number | null;
-  // A leader of 0.3.0 copies the next three fields unchanged.
   readonly standIns: readonly StandIn[];
   /** The nodes that a repair has removed, and that still have data. */
   readonly replaced: readonly Chore[];

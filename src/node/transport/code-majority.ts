@@ -8,7 +8,7 @@
  * here.
  */
 
-import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
+import type { NodeId } from "../../raft/entry.ts";
 import { majorityReached } from "../../raft/quorum.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { PeerCalls } from "./peer-calls.ts";
@@ -51,7 +51,7 @@ export class CodeMajority {
   isOlderAt(peer: NodeId): boolean {
     const { driver, environment, rules } = this.host;
     const ofPeer = environment.calls.rulesOf(peer) ?? rules;
-    return driver.machine.dividingRules !== undefined && ofPeer >= firstGuardedRules && ofPeer < rules;
+    return driver.machine.dividingRules !== undefined && ofPeer < rules;
   }
 
   /**
@@ -88,8 +88,7 @@ export class CodeMajority {
     const { dividingRules = null } = this.host.driver.machine;
     if (dividingRules === null) return "same";
     if (rules === null) return "unknown";
-    // Releases up to 0.2.0 number their rules differently.
-    return rules < firstGuardedRules || rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
+    return rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
   }
 
   /** Returns the rules of the other voters. */

@@ -38,8 +38,8 @@ export function withId(command: Uint8Array, request: string): Uint8Array {
 
 /**
  * Returns the index of the command among the entries after `sinceIndex`. It is `unknown` if these can't all be searched, or if
- * an equal command has no id, which may be another caller's. A leader adds no id if the state machine has no `idRules`, or while
- * a member runs a release up to 0.2.0.
+ * an equal command has no id, which may be another caller's. A leader adds no id until the group has the state
+ * machine's `idRules`.
  */
 export function findCommand(
   log: Raft["log"],

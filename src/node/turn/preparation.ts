@@ -133,8 +133,8 @@ export class Preparation {
     }
     budget.review(term, (index) => log.term(index));
     const most = stage === "begun" ? this.most : (this.most = budget.begin("commands"));
-    // `commonRules` is 0 while a member is away, because that member might run a release up to 0.2.0. But those
-    // releases refuse a log with `firstGuardedRules`. So if the log already has these rules, they stay in use.
+    // `commonRules` is 0 while a member is away, because that member might run older code. But such code
+    // refuses a log with `firstGuardedRules`. So if the log already has these rules, they stay in use.
     const rules = commonRules > 0 ? commonRules : Math.min(leadership?.rules ?? 0, firstGuardedRules);
     const timeMs = raft.clusterTime.read(nowMs);
     const machine = applier.current(nowMs);

@@ -18,8 +18,7 @@ export type Lag = readonly [fromMs: number, lagMs: number];
 
 /**
  * The lags are stored inside `RepairState`, the record about the replacement of missing nodes, although they are
- * unrelated to it. It is the one part of a configuration that release 0.3.0 keeps through all changes and does not
- * display.
+ * unrelated to it. Groups have stored them there since 0.4.0.
  */
 type StoredLags = RepairState & { readonly lags?: readonly Lag[] };
 

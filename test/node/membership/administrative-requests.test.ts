@@ -14,6 +14,7 @@ describe("a request to join", () => {
     storageIds: { n1: "a" },
     appliedIndex: 7,
     force: false,
+    locationHint: null,
   };
 
   test("comes out as it went in", () => {
@@ -31,6 +32,7 @@ describe("a request to join", () => {
     { ...request, appliedIndex: -1 },
     { ...request, appliedIndex: 0.5 },
     { ...request, force: 1 },
+    { ...request, locationHint: "a/b" },
   ])("is not %j", (body) => {
     expect(readJoinRequest(bytes(body))).toBeNull();
   });

@@ -16,6 +16,7 @@ describe("a node that is asked to join", () => {
     storageIds: { n1: "storage of n1" },
     appliedIndex: 50,
     force: false,
+    locationHint: null,
   };
 
   test("begins where the group began, with what is known of its members", () => {

@@ -101,13 +101,6 @@ describe("a call", () => {
     expect(lost).toEqual([]);
   });
 
-  test("takes no question from its answer, which may reach an instance that was replaced", async () => {
-    transport.send("b", [append(1)]);
-    const question: Message = { type: "readIndexRequest", from: "b", to: "a", term: 1, contexts: [1] };
-    await calls[0]!.answer({ result: "ok", messages: [question, reply, heartbeat(2)] });
-    expect(received).toEqual([reply]);
-  });
-
   test("without replies does not start a turn", async () => {
     const receive = received;
     transport.send("b", [append(1)]);

@@ -1,8 +1,8 @@
 /** Mutants that only a search finds, because they need many steps in a certain order. */
 
-import { Outbox, Transport, type TransportHost } from "../../../src/node/transport/transport.ts";
+import { Outbox } from "../../../src/node/transport/transport.ts";
 import type { NodeId } from "../../../src/raft/entry.ts";
-import { isReply, type Message } from "../../../src/raft/message.ts";
+import type { Message } from "../../../src/raft/message.ts";
 import { QuiescenceCheck } from "../../../src/raft/quiescence-check.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { Mutant } from "../mutants.ts";
@@ -16,13 +16,7 @@ export const searchMutants: readonly Mutant[] = [
     hazard: 48,
     withinSeeds: 1500,
     adjust: (settings) => about(withSearch(settings), { voters: 3, kinds: ["twin"] }),
-    install: () => {
-      const [inOutbox, inTransport] = [putQuestionsIntoAnswers(), takeQuestionsFromAnswers()];
-      return () => {
-        inOutbox();
-        inTransport();
-      };
-    },
+    install: putQuestionsIntoAnswers,
   },
   {
     name: "a quiescent node serves watches without confirming that it is up to date",
@@ -85,22 +79,5 @@ function putQuestionsIntoAnswers(): () => void {
     const send = self["send"] as (to: NodeId, messages: readonly Message[]) => void;
     for (const [to, messages] of outgoing) if (to !== answering) send(to, messages);
     return outgoing.get(answering as NodeId) ?? [];
-  });
-}
-
-function takeQuestionsFromAnswers(): () => void {
-  return patchMethod(Transport.prototype, "exchange", (self, inputs, original) => {
-    const host = self["host"] as TransportHost;
-    const call: TransportHost["call"] = async (to, messages) => {
-      const answer = await host.call(to, messages);
-      const questions = answer.result === "ok" ? answer.messages.filter((message) => !isReply(message)) : [];
-      if (questions.length > 0) host.receive(questions);
-      return answer;
-    };
-    // The method makes its call before it first waits.
-    self["host"] = { ...host, call };
-    const ended = original(...inputs);
-    self["host"] = host;
-    return ended;
   });
 }

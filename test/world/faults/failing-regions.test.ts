@@ -214,8 +214,8 @@ describe("a leader that has left memory", () => {
     expect(status).toBe(410);
   });
 
-  test("is replaced for the Worker of a release if it has failed", async () => {
-    const { default: app } = await loadRelease("75fb1e0");
+  test("is replaced for the Worker of 0.9.0 if it has failed", async () => {
+    const { default: app } = await loadRelease("524590e7");
     const status = await play(async (world) => {
       await world.sleep(restMs);
       world.network.faults.set("weur", "down");

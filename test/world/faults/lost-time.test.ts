@@ -43,7 +43,7 @@ test("an outage across the end of a lifetime delays it by minutes", async () => 
   });
 });
 
-test("a group that 0.3.0 has left days behind dates new writes rightly, keeps its leases, and can roll back", async () => {
+test("a group that 0.3.0 has left days behind dates new writes rightly, and keeps its leases", async () => {
   const { KeyValueNode: released } = await loadRelease("05641c9");
   const vars = { RAFT_FORMAT: "0.3", RAFT_PROFILE: "world", RAFT_TIMINGS: { world: profiles.world } };
   await inProject({ nodeClass: released, vars }, async (project) => {
@@ -71,9 +71,6 @@ test("a group that 0.3.0 has left days behind dates new writes rightly, keeps it
     expect(Math.abs(await ageMs("new"))).toBeLessThan(1000);
     expect(await ageMs("flag")).toBeGreaterThan(5 * day);
 
-    await deploy(released);
-    expect((await put("back")).status).toBe(201);
-    expect((await project.ask("weur", "PUT", "groups/default", { body: '{"keep_revisions":5000}' })).status).toBe(200);
     await deploy(KeyValueNode);
     expect(Math.abs((await ageMs("new")) - (project.nowMs - writtenMs))).toBeLessThan(1000);
 

@@ -210,7 +210,7 @@ test("each call to a node that does not exist yet names its region", async () =>
   });
 });
 
-/** Plays a scene that begins with the nodes of 0.3.0, and can deploy either release. */
+/** Plays a scene that begins with the nodes of 0.3.0, which can then deploy other code. */
 async function withReleases(
   scene: (project: World, deploy: (to: typeof KeyValueNode) => Promise<void>) => Promise<void>,
 ): Promise<void> {
@@ -231,18 +231,13 @@ async function withReleases(
   );
 }
 
-test("a group that 0.3.0 has displaced returns, also after a rollback on its way", async () => {
+test("a group that 0.3.0 has displaced returns", async () => {
   await withReleases(async (project, deploy) => {
     await outage(project, "weur");
     await deploy(KeyValueNode);
     expect(await displaced(project)).toEqual(["r2-wnam"]);
     await project.sleep(day + 10 * minute);
     expect(await project.members()).toContain("(n1)");
-    await deploy(former.KeyValueNode);
-    expect(await project.members()).toEqual(["n2", "n3", "r2-wnam"]);
-    await outage(project, "wnam");
-    await deploy(KeyValueNode);
-    expect(await displaced(project)).toHaveLength(1);
     await project.sleep(3 * day);
     await expectOnly(project, founders);
   });
@@ -258,19 +253,5 @@ test("a node that an operator has moved under 0.3.0 stays in its region after a 
     await deploy(KeyValueNode);
     await project.sleep(3 * day);
     expect(await project.members()).toEqual(["n1", "n3", "r1-wnam"]);
-  });
-});
-
-test("0.3.0 serves a group with an emptied founder, and can add that again", async () => {
-  await withReleases(async (project, deploy) => {
-    await deploy(KeyValueNode);
-    await outage(project, "weur");
-    await change(project, voterIn("oc", "own"), { remove: "r2-wnam" });
-    await project.sleep(2 * day);
-    expect(project.holders()).not.toContain("n1");
-    await deploy(former.KeyValueNode);
-    await change(project, voterIn("weur", "n1"), { remove: "own" });
-    await write(project);
-    expect(project.holders()).toContain("n1");
   });
 });

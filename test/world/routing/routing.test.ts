@@ -3,7 +3,6 @@
 import { describe, expect, test } from "vitest";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import { loadRelease } from "../../released/nodes.ts";
 import type { Passage } from "../../system/network.ts";
 import { bearer, begin, restMs, served, warm } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
@@ -151,30 +150,6 @@ describe("a write without a key whose response is lost", () => {
     const restart = (world: World) => world.object("default/n1").crash();
     expect(await increment(restart)).toMatchObject([{ error: { code: "unavailable", ambiguous: true } }, "1"]);
   });
-});
-
-test("a write without a key is not repeated while a member would accept its late attempt", async () => {
-  const { KeyValueNode: released } = await loadRelease("1d6e049");
-  const vars = { RAFT_FORMAT: "0.3" };
-  const seen = await inWorld({ map: "A", commitMs: 15, keepLeader: false, seed: 1, vars }, async (world) => {
-    const { network } = world;
-    world.placement = null;
-    world.object("default/n1").nodeClass = released;
-    const [user, admin] = [await begin(world), new User(world, "eu")];
-    served(await user.put());
-    const deliver = network.deliveryOf.bind(network);
-    const late = { kind: "arrives", afterMs: 8000, givenUpAfterMs: 800 } as const;
-    network.deliveryOf = (passage) => (passage.what === internalPath.propose ? late : deliver(passage));
-    const written = user.ask("POST", "kv/n/increment");
-    await world.sleep(10);
-    network.deliveryOf = deliver;
-    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n3"}' }));
-    const { text } = await written;
-    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n1"}' }));
-    await world.sleep(10_000);
-    return [JSON.parse(text) as unknown, (await admin.ask("GET", "kv/n")).text];
-  });
-  expect(seen).toMatchObject([{ error: { ambiguous: true } }, "1"]);
 });
 
 test("a write with a key is acknowledged although each call takes three seconds", async () => {

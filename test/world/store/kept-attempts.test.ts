@@ -6,15 +6,12 @@ import { loadRelease } from "../../released/nodes.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { inWorld, type World } from "../world.ts";
 
-const former = await loadRelease("05641c9");
+const former = await loadRelease("524590e7");
 const write = await nameOfWrite({ key: "once", session: "" });
 
 /** Returns what the leader does with two attempts that were sent before a write: one of that write, and one of another. */
-function admitAfter(
-  around: (world: World, writeAndRest: () => Promise<void>) => Promise<void>,
-  vars = {},
-): Promise<string[]> {
-  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, vars }, async (world) => {
+function admitAfter(around: (world: World, writeAndRest: () => Promise<void>) => Promise<void>): Promise<string[]> {
+  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
     const [user, leader] = [await begin(world), world.object("default/n1")];
     served(await user.put());
     const { term, log } = leader.node!.driver.raft;
@@ -39,18 +36,15 @@ test("only the late attempt is refused", async () => {
   expect(await admitAfter((_, writeAndRest) => writeAndRest())).toEqual(["respond", "propose"]);
 });
 
-test("both are refused if 0.3.0 has taken the write", async () => {
-  const kinds = await admitAfter(
-    async (world, writeAndRest) => {
-      const leader = world.object("default/n1");
-      const { nodeClass } = leader;
-      leader.nodeClass = former.KeyValueNode;
-      await writeAndRest();
-      leader.nodeClass = nodeClass;
-    },
-    { RAFT_FORMAT: "0.3" },
-  );
-  expect(kinds).toEqual(["respond", "respond"]);
+test("only the late attempt is refused if 0.9.0 has taken the write", async () => {
+  const kinds = await admitAfter(async (world, writeAndRest) => {
+    const leader = world.object("default/n1");
+    const { nodeClass } = leader;
+    leader.nodeClass = former.KeyValueNode;
+    await writeAndRest();
+    leader.nodeClass = nodeClass;
+  });
+  expect(kinds).toEqual(["respond", "propose"]);
 });
 
 test("both are refused if the summary is outdated", async () => {

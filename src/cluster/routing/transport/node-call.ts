@@ -195,7 +195,7 @@ export function isOfSender(result: CallResult | Opening<unknown>): boolean {
   return result.kind === "unreachable" && result.isOfSender === true;
 }
 
-/** Whether the object refused the call before it took effect, as 0.1.0 does with a bundle. */
+/** Whether the object refused the call as invalid, before it took effect. */
 export function isBadRequest(result: CallResult): boolean {
   return result.kind === "refusal" && result.refusal.code === "bad_request";
 }

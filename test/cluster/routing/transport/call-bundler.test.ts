@@ -281,34 +281,6 @@ test("the writes of a lost bundle are repeated as such, because their outcome is
   expect(repeated.map(({ body }) => text(body)).toSorted()).toEqual(["b", "c"]);
 });
 
-test("an object of an earlier release gets single calls", async () => {
-  const first = answer;
-  let refused = 0;
-  answer = (call) => {
-    if (call.path !== internalPath.bundle) return first(call);
-    refused += 1;
-    return group.refuse(call.node, "bad_request");
-  };
-  for (let round = 0; round < 3; round += 1) {
-    const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command))));
-    expect(value).toEqual(["a! 7", "b! 7", "c! 7"]);
-  }
-  expect(refused).toBe(1);
-});
-
-test("an object of an earlier release gets no write whose caller has given up", async () => {
-  const first = answer;
-  answer = async (call) => {
-    if (call.path !== internalPath.bundle) return first(call);
-    await pause(700);
-    return group.refuse(call.node, "bad_request");
-  };
-  const calls = [write("a"), write("late", { timeoutMs: 500 }), write("b")];
-  const { value } = await elapse(Promise.all(calls));
-  expect(value).toEqual(["a! 7", "timeout?", "b! 7"]);
-  expect(requests).toEqual(["a", "b"]);
-});
-
 test("without a way to keep work alive, each call goes alone", async () => {
   const calls = ["a", "b", "c"].map((command) => client.propose(nodes.target(), bytes(command), false));
   await elapse(Promise.all(calls));

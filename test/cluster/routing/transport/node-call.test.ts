@@ -1,12 +1,8 @@
-/** Tests calls to single nodes: retries of the platform and releases that differ make nothing take effect twice. */
+/** Tests calls to single nodes: retries of the platform make nothing take effect twice. */
 
 import { expect, test } from "vitest";
 import { createApp } from "../../../../src/app.ts";
-import type { CallResult, NodeCall } from "../../../../src/cluster/routing/transport/node-call.ts";
-import { callNode } from "../../../../src/cluster/routing/transport/node-fetch.ts";
-import type { Env } from "../../../../src/env.ts";
-import { internalHeader, internalPath, refusalStatus } from "../../../../src/protocol/calls.ts";
-import { readBody, responseParts, ShortBodyReaders } from "../../../../src/protocol/short-body.ts";
+import { internalPath } from "../../../../src/protocol/calls.ts";
 import { type Loss, withPlatformRetries } from "../../platform-retries.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 
@@ -64,40 +60,4 @@ test("a read is not retried by the platform but by the Worker, which can ask ano
   const response = await createApp().fetch(new Request("http://localhost/v1/kv/n?consistency=stale"), env);
   expect([response.status, losses]).toEqual([404, []]);
   expect(nodes.requests.map(({ node, path }) => [node, path])).toEqual([["n3", internalPath.query]]);
-});
-
-test("a write takes effect once if its node has returned to a release that reads no headers", async () => {
-  const received: string[] = [];
-  let readsHeader = true;
-  const fetch = async (url: string, init: RequestInit): Promise<Response> => {
-    const request = new Request(url, init);
-    const headers = { [internalHeader.node]: "n1" };
-    if (request.method !== "POST" && !readsHeader) {
-      return Response.json({ code: "bad_request", message: "", ambiguous: false }, { status: refusalStatus, headers });
-    }
-    const body = await readBody(request);
-    received.push(`${request.method} ${new TextDecoder().decode(body)}`);
-    const parts = responseParts(body as Uint8Array<ArrayBuffer>, readsHeader ? request.headers : new Headers());
-    return new Response(parts.body, { headers: { ...headers, ...parts.headers } });
-  };
-  const env = { RAFT_NODE: { getByName: () => ({ fetch }) } as unknown as Env["RAFT_NODE"] } as Env;
-  const readers = new ShortBodyReaders();
-  const write = async (text: string): Promise<CallResult> => {
-    const body = new TextEncoder().encode(text);
-    const call: NodeCall = {
-      env,
-      group: "g",
-      path: internalPath.propose,
-      body,
-      consistency: "linearizable",
-      timeoutMs: 1000,
-    };
-    return await callNode({ id: "n1", role: "voter" }, call, readers);
-  };
-  for (const text of ["a", "b"]) expect(await write(text)).toMatchObject({ kind: "answer" });
-  readsHeader = false;
-  for (const text of ["c", "d"]) {
-    expect(await write(text)).toMatchObject({ kind: "answer", body: new TextEncoder().encode(text) });
-  }
-  expect(received).toEqual(["POST a", "GET b", "POST c", "POST d"]);
 });
