@@ -1,5 +1,6 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
+import { encodeHex } from "../bytes/hex.ts";
 import { checked } from "../client/base/arguments.ts";
 import { textOf } from "../client/base/bytes.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";
@@ -38,7 +39,7 @@ async function keyOf(prefix: string, name: string): Promise<string> {
   if (isValid && !name.startsWith(hashed)) return prefix + name;
   // JSON distinguishes unpaired surrogates, and UTF-8 does not.
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(JSON.stringify(name))));
-  return prefix + hashed + Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return prefix + hashed + encodeHex(digest);
 }
 
 /**

@@ -6,13 +6,14 @@
  * with a lease. The first waiter holds the lock or leads.
  */
 
+import { parseTtlMs } from "../support/duration.ts";
 import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import type { Waiter, WaiterId } from "../cluster/coordination/waiter.ts";
 import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
-import { parseLease, parseTtlMs } from "../api/parse.ts";
+import { parseLease } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { type LeaseId, noLease } from "../kv/model.ts";
 import { maxTtlMs } from "../kv/limits.ts";

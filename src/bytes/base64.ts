@@ -17,7 +17,7 @@ interface NativeBytes {
   toBase64?(): string;
 }
 const nativeBytes = Uint8Array as {
-  fromBase64?(text: string, options: { alphabet: "base64" | "base64url" }): Uint8Array;
+  fromBase64?(text: string): Uint8Array;
 };
 
 export function encodeBase64(bytes: Uint8Array): string {
@@ -38,12 +38,7 @@ export function encodeBase64Url(bytes: Uint8Array): string {
 
 /** Undefined for an invalid text. */
 export function decodeBase64Url(text: string): Uint8Array | undefined {
-  if (!base64Url.test(text) || !endsWithByte(text)) return undefined;
-  if (nativeBytes.fromBase64 !== undefined) return nativeBytes.fromBase64(text, { alphabet: "base64url" });
-  const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
-  const bytes = new Uint8Array(binary.length);
-  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
-  return bytes;
+  return base64Url.test(text) ? decodeBase64(text) : undefined;
 }
 
 /**
@@ -51,29 +46,31 @@ export function decodeBase64Url(text: string): Uint8Array | undefined {
  * Undefined for an invalid text.
  */
 export function decodeBase64(text: string): Uint8Array | undefined {
-  if (nativeBytes.fromBase64 !== undefined && text.length % 4 === 0 && usual.test(text)) {
-    const end = text.indexOf("=", text.length - 2);
-    return endsWithByte(end < 0 ? text : text.slice(0, end))
-      ? nativeBytes.fromBase64(text, { alphabet: "base64" })
-      : undefined;
-  }
-  const joined = inUrlAlphabet(text);
-  const unpadded = joined.replace(/={1,2}$/, "");
-  if (unpadded.length !== joined.length && joined.length % 4 !== 0) return undefined;
-  return decodeBase64Url(unpadded);
+  const isUsual = usual.test(text);
+  const standard = isUsual ? text : inStandardAlphabet(text);
+  if (!isUsual && !usual.test(standard)) return undefined;
+  const end = standard.indexOf("=", standard.length - 2);
+  const isWhole = end < 0 ? endsWithByte(standard) : standard.length % 4 === 0 && endsWithByte(standard.slice(0, end));
+  if (!isWhole) return undefined;
+  if (nativeBytes.fromBase64 !== undefined) return nativeBytes.fromBase64(standard);
+  const binary = atob(standard);
+  const bytes = new Uint8Array(binary.length);
+  // `Uint8Array.from` with a callback takes many times as long.
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }
 
 /**
- * Converts a text to the URL alphabet, and removes its line ends. `replaceAll` would take some fifty bytes of memory
+ * Converts a text to the standard alphabet, and removes its line ends. `replaceAll` would take some fifty bytes of memory
  * for each match.
  */
-function inUrlAlphabet(text: string): string {
+function inStandardAlphabet(text: string): string {
   const codes = new TextEncoder().encode(text);
   let length = 0;
   for (let at = 0, end = codes.length; at < end; at += 1) {
     const code = codes[at] ?? 0;
     if (code === lineFeed || code === carriageReturn) continue;
-    codes[length] = code === plus ? minus : code === slash ? underscore : code;
+    codes[length] = code === minus ? plus : code === underscore ? slash : code;
     length += 1;
   }
   return new TextDecoder("utf-8", { fatal: false, ignoreBOM: true }).decode(codes.subarray(0, length));

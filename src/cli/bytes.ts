@@ -1,5 +1,7 @@
 /** Reads and writes bytes as text, hexadecimal digits or base64. */
 
+import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
+import { decodeHex, encodeHex } from "../bytes/hex.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 export type Notation = "text" | "hex" | "base64";
@@ -20,14 +22,13 @@ export function textOf(bytes: Uint8Array): string | undefined {
   }
 }
 
+const hexPairs = /^(?:[\da-f]{2})*$/i;
+
 export function toBytes(given: string, notation: Notation = "text"): Uint8Array {
   if (notation === "text") return Buffer.from(given, "utf8");
   const compact = given.replaceAll(/\s/g, "");
-  const form = notation === "hex" ? /^(?:[\da-f]{2})*$/i : /^[\w+/-]*={0,2}$/;
-  const bytes = Buffer.from(compact, notation);
-  // A single digit after a group of four encodes less than a byte.
-  const isWhole = notation === "hex" || compact.replace(/=+$/, "").length % 4 !== 1;
-  if (form.test(compact) && isWhole) return bytes;
+  const bytes = notation === "base64" ? decodeBase64(compact) : hexPairs.test(compact) ? decodeHex(compact) : undefined;
+  if (bytes !== undefined) return bytes;
   const example = notation === "hex" ? "6b6579" : "a2V5";
   throw new CliError(`${JSON.stringify(given)} is not ${notation}, such as ${example}.`, exitCode.usage);
 }
@@ -39,7 +40,7 @@ export function toKey(given: string, notation: Notation): Uint8Array {
 }
 
 export function fromBytes(bytes: Uint8Array, notation: Exclude<Notation, "text">): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(notation);
+  return notation === "hex" ? encodeHex(bytes) : encodeBase64(bytes);
 }
 
 /** The fields of a key or value in the JSON of the HTTP API. */

@@ -8,6 +8,7 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseTtlMs } from "../support/duration.ts";
 import type { Span } from "../client/index.ts";
 import { fromBytes, type Notation, toBytes, toKey } from "./bytes.ts";
 import { Connection } from "./connection.ts";
@@ -165,23 +166,16 @@ function parseUser(text: string): string {
   return text;
 }
 
-const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Seconds, or a number with a unit, such as `500ms` or `1h30m`. */
 export function parseDuration(text: string): number {
-  if (/^\d+$/.test(text)) return Number(text) * 1000;
-  if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d))+$/.test(text)) {
-    throw new InvalidArgumentError("Write a number with a unit, such as 500ms, 30s, 5m, 2h or 1d.");
-  }
-  return [...text.matchAll(/([\d.]+)(ms|s|m|h|d)/g)].reduce(
-    (sum, [, amount, unit = ""]) => sum + Number(amount) * (units[unit] ?? 0),
-    0,
-  );
+  const durationMs = parseTtlMs(text);
+  if (durationMs !== undefined) return durationMs;
+  throw new InvalidArgumentError("Write a number with a unit, such as 500ms, 30s, 5m, 2h or 1d.");
 }
 
 /** Parses a positive duration. */
 export function parseLifetime(text: string): number {
-  const durationMs = Math.round(parseDuration(text));
+  const durationMs = parseDuration(text);
   if (durationMs < 1) throw new InvalidArgumentError("It must be longer than 0.");
   return durationMs;
 }

@@ -1,5 +1,7 @@
 /** Pauses and deadlines of requests. */
 
+import { backoffMs } from "./backoff.ts";
+
 export function pause(durationMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, durationMs));
 }
@@ -85,22 +87,21 @@ export class Deadline {
   }
 }
 
-/** Pauses between attempts, which double up to a limit. Jitter keeps requests that failed together from returning together. */
+/** Counts the attempts of one loop for `backoffMs`. */
 export class Backoff {
   private readonly firstMs: number;
   private readonly maxMs: number;
-  private currentMs: number;
+  private retries = 0;
 
   constructor(firstMs: number, maxMs: number) {
     this.firstMs = firstMs;
     this.maxMs = maxMs;
-    this.currentMs = firstMs;
   }
 
-  /** Returns the next pause. `maxMs` limits the one after it. */
+  /** Returns the next pause. It doubles only while it is below `maxMs`, so a limit that rises causes no jump. */
   nextMs(maxMs = this.maxMs): number {
-    const pauseMs = this.currentMs * (0.5 + Math.random() / 2);
-    this.currentMs = Math.min(maxMs, this.currentMs * 2);
+    const pauseMs = backoffMs(this.retries, this.firstMs, maxMs);
+    if (this.firstMs * 2 ** this.retries < maxMs) this.retries += 1;
     return pauseMs;
   }
 
@@ -110,7 +111,7 @@ export class Backoff {
   }
 
   reset(): void {
-    this.currentMs = this.firstMs;
+    this.retries = 0;
   }
 }
 

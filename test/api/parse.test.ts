@@ -1,7 +1,8 @@
 /** Tests numbers, durations and times in the spellings that people use. */
 
 import { describe, expect, test } from "vitest";
-import { lifetimeOf, parseCount, parseDurationMs, parseInt64, parseMomentMs, parseTtlMs } from "../../src/api/parse.ts";
+import { parseDurationMs, parseTtlMs } from "../../src/support/duration.ts";
+import { lifetimeOf, parseCount, parseInt64, parseMomentMs } from "../../src/api/parse.ts";
 
 describe("a whole number", () => {
   test.each([

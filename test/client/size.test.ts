@@ -24,5 +24,5 @@ test("the client of a page has less than 48 kB, compressed, and no dependency", 
   const bytes = gzipSync(outputFiles[0]?.contents ?? "").length;
   console.log(`The client has ${bytes} bytes, compressed`);
   expect(bytes).toBeLessThan(48_000);
-  expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith("src/client/"))).toEqual(["<stdin>"]);
+  expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith("src/"))).toEqual(["<stdin>"]);
 });

@@ -1,5 +1,6 @@
 /** `/leases`: times to live that several keys share. */
 
+import { parseTtlMs } from "../../support/duration.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
 import { type LeaseId, noLease } from "../../kv/model.ts";
@@ -13,7 +14,7 @@ import { readPastLeases, readTimeMs } from "../../cluster/store/past-lifetimes.t
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { idempotencyKeyOf, idempotencyOf } from "../headers.ts";
 import { type Parameters, refuseParameter } from "../parameters.ts";
-import { parseCount, parseLease, parseTtlMs } from "../parse.ts";
+import { parseCount, parseLease } from "../parse.ts";
 import { jsonList, jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
 

@@ -1,5 +1,6 @@
 /** `/limits`: rate limits that all regions share. */
 
+import { parseTtlMs } from "../../support/duration.ts";
 import { fittedName } from "../../client/base/limit-name.ts";
 import { LimitCall, resetLimit } from "../../cluster/coordination/rate-limit.ts";
 import { storedName } from "../../cluster/coordination/wait-queue.ts";
@@ -10,7 +11,7 @@ import { refuseFields } from "../body/body.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../headers.ts";
 import { refuseParameter } from "../parameters.ts";
-import { decodePercent, parseCount, parseTtlMs } from "../parse.ts";
+import { decodePercent, parseCount } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { nameOf } from "./queues.ts";
 import { resource } from "./resource.ts";

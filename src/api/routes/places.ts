@@ -7,6 +7,7 @@
  * second request. `cluster/coordination/place.ts` does the work.
  */
 
+import { parseDurationMs } from "../../support/duration.ts";
 import { concatenate } from "../../bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
@@ -23,7 +24,6 @@ import { eventStreamResponse, outcomeEvents } from "../event-stream.ts";
 import { type GroupRequest, keepAliveOf } from "../group-request.ts";
 import { idempotencyKeyOf } from "../headers.ts";
 import { refuseParameter } from "../parameters.ts";
-import { parseDurationMs } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { leaseInPath, leaseTtlMsOf } from "./leases.ts";
 import { keepAliveMs } from "./queues.ts";

@@ -7,6 +7,7 @@
  * handlers that join, renew and leave.
  */
 
+import { parseDurationMs } from "../../support/duration.ts";
 import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import type { WaiterLease } from "../../cluster/coordination/place.ts";
@@ -30,7 +31,7 @@ import {
 import { type GroupRequest, keepAliveOf } from "../group-request.ts";
 import { idempotencyKeyOf, refuseIdempotency } from "../headers.ts";
 import type { Parameters } from "../parameters.ts";
-import { decodePercent, parseCount, parseDurationMs } from "../parse.ts";
+import { decodePercent, parseCount } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { leaseIdOf, leaseTtlMsOf } from "./leases.ts";
 import { resource, streamResource } from "./resource.ts";

@@ -6,6 +6,7 @@
  * last id as `Last-Event-ID`, and the watch resumes after it.
  */
 
+import { parseDurationMs } from "../../support/duration.ts";
 import {
   type EventBatches,
   eventStreamResponse,
@@ -17,7 +18,6 @@ import {
 import type { GroupRequest } from "../group-request.ts";
 import { bookmarkOf, checkGeneration } from "../headers.ts";
 import { type Parameters, refuseParameter } from "../parameters.ts";
-import { parseDurationMs } from "../parse.ts";
 import { readOptionsOf } from "../read.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { type Position, readPosition } from "../../cluster/routing/transport/node-call.ts";

@@ -7,7 +7,7 @@
  * functions make experiments of their own in the temporary group of the check (`Scratch`).
  */
 
-import { formatDuration } from "../terminal/format.ts";
+import { formatDuration } from "../../support/format.ts";
 import { type NodeSurvey, settledState, type TimedNode } from "./nodes.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type Outcome, passed, skipped, type VerdictId, warned } from "./verdict.ts";

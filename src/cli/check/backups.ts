@@ -6,7 +6,7 @@
  */
 
 import { type Entry, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
-import { formatDuration, plural } from "../terminal/format.ts";
+import { formatDuration, plural } from "../../support/format.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type Outcome, passed, skipped, warned } from "./verdict.ts";
 

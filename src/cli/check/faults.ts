@@ -5,7 +5,7 @@
  * check, and is measured by how long the clients of the `Workload` get no write acknowledged.
  */
 
-import { formatDuration } from "../terminal/format.ts";
+import { formatDuration } from "../../support/format.ts";
 import { settledState } from "./nodes.ts";
 import type { Scratch } from "./scratch.ts";
 import type { FaultRow } from "./verdict.ts";

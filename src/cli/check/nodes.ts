@@ -9,7 +9,7 @@
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { median } from "../../support/median.ts";
 import { messageOf } from "../exit.ts";
-import { formatDuration, plural } from "../terminal/format.ts";
+import { formatDuration, plural } from "../../support/format.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type NodeRow, type Outcome, passed, seeLogs, skipped, warned } from "./verdict.ts";
 

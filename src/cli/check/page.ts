@@ -1,6 +1,6 @@
 /** Renders the report of a check as one HTML file without scripts or links to other files. */
 
-import { formatDuration } from "../terminal/format.ts";
+import { formatDuration } from "../../support/format.ts";
 import { nodeTable, statusWords, summaryOf } from "./summary.ts";
 import type { CheckReport, Verdict } from "./verdict.ts";
 

@@ -16,7 +16,7 @@ import { keyValueModel } from "../../linearizability/key-value-model.ts";
 import { lockModel } from "../../linearizability/lock-model.ts";
 import { checkRevisionOrder } from "../../linearizability/revision-order.ts";
 import { messageOf } from "../exit.ts";
-import { formatCount, formatDuration, plural } from "../terminal/format.ts";
+import { formatCount, formatDuration, plural } from "../../support/format.ts";
 import { faultsOfRound, injectFault } from "./faults.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type FaultRow, type Outcome, passed, reportBug, seeLogs, skipped, warned } from "./verdict.ts";

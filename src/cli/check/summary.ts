@@ -1,7 +1,7 @@
 /** The texts and tables that the terminal output and the HTML report of `raftctl check` have in common. */
 
 import { prices } from "../../support/prices.ts";
-import { formatDuration, plural } from "../terminal/format.ts";
+import { formatDuration, plural } from "../../support/format.ts";
 import type { CheckReport, VerdictStatus } from "./verdict.ts";
 import { maxCallsPerSecond } from "./workload.ts";
 

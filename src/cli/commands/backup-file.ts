@@ -19,7 +19,7 @@ import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";
 import { canAsk, confirm } from "../input.ts";
-import { formatBytes } from "../terminal/format.ts";
+import { formatBytes } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 export interface BackupFlags {

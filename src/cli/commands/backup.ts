@@ -13,7 +13,7 @@ import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
-import { formatBytes, formatCount, plural } from "../terminal/format.ts";
+import { formatBytes, formatCount, plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, backupAt, type BackupFlags, keysOf, save, warnOfReceipts } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
 import { type Context, contextOf, parseCount, parseInterval, untilInterrupted } from "../context.ts";
 import type { Store } from "../store.ts";
-import { formatCount, formatDuration } from "../terminal/format.ts";
+import { formatCount, formatDuration } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 interface BenchFlags {

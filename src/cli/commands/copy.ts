@@ -5,7 +5,7 @@ import { type CopyResult, RaftError } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
 import { contextOf, parseCount, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
 interface CopyFlags {

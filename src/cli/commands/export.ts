@@ -16,7 +16,7 @@ import { type Format, formatOf } from "../files/read-file.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
 import type { Copy, Store } from "../store.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
 import { askOrWarn, backupAt, warnOfReceipts } from "./backup-file.ts";
 import { addPartitionsFlag, sourcesOf } from "./named-groups.ts";

@@ -17,7 +17,7 @@ import {
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { confirm } from "../input.ts";
-import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
+import { formatBytes, formatCount, formatDuration } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { mapPartitions, partitionNames } from "./partitions.ts";
 

@@ -13,7 +13,7 @@ import {
   untilInterrupted,
 } from "../context.ts";
 import type { LeaseState } from "../store.ts";
-import { formatDuration } from "../terminal/format.ts";
+import { formatDuration } from "../../support/format.ts";
 
 export function addLeaseCommand(program: Command): void {
   const lease = program.command("lease").description("grant, renew and revoke leases, which are TTLs that keys share");

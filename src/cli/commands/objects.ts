@@ -12,7 +12,7 @@ import { timeIn } from "../../support/typed-time.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { confirm } from "../input.ts";
-import { formatBytes, formatCount } from "../terminal/format.ts";
+import { formatBytes, formatCount } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
 import { printClasses, titleOf } from "./object-classes.ts";

@@ -6,7 +6,7 @@ import { contextOf, parseCount, show, type SpanFlags, spanOf } from "../context.
 import { toKey } from "../bytes.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { EntriesOptions, Store } from "../store.ts";
-import { formatBytes, formatDuration } from "../terminal/format.ts";
+import { formatBytes, formatDuration } from "../../support/format.ts";
 import { sorts } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { noSuchKey, printEntry, printListedValue, printValue } from "./print-entry.ts";

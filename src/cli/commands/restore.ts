@@ -25,7 +25,7 @@ import { Attempts } from "../restore/attempts.ts";
 import { restoreFromFile } from "../restore/file-restore.ts";
 import { type WithPart, withParts } from "../restore/partition-file.ts";
 import { lossesOf, reportRestore } from "../restore/report.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";

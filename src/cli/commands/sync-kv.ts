@@ -8,7 +8,7 @@ import { CliError, exitCode } from "../exit.ts";
 import { RaftStore } from "../raft-store.ts";
 import { settingsPath } from "../settings.ts";
 import type { Warn } from "../store.ts";
-import { formatCount, plural } from "../terminal/format.ts";
+import { formatCount, plural } from "../../support/format.ts";
 import { clearProgress } from "../terminal/progress.ts";
 import { CloudflareApi } from "../workers-kv/api.ts";
 import { NamespaceSide } from "../workers-kv/namespace-side.ts";

@@ -16,7 +16,7 @@ import type {
 import { collect } from "../check-options.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
-import { formatBytes, formatCount } from "../terminal/format.ts";
+import { formatBytes, formatCount } from "../../support/format.ts";
 import { surviveOutputErrors } from "../terminal/stdout.ts";
 
 interface Rights {

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { type Context, contextOf, parseInterval, untilInterrupted } from "../context.ts";
-import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
+import { formatBytes, formatCount, formatDuration } from "../../support/format.ts";
 import { showLive } from "../terminal/live.ts";
 
 /**

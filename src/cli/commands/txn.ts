@@ -13,7 +13,7 @@ import { textOf } from "../bytes.ts";
 import { type Context, contextOf, mayBeAllKeys, reportChange, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { ask, confirm, readStdin } from "../input.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { parseCompare, parseRequest, parseTxn, type Request, type TxnLines } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { printEntry, printListedValue } from "./print-entry.ts";

@@ -28,7 +28,7 @@ import { hasRoundedNumber } from "../files/record.ts";
 import { canAsk, confirm, readPath } from "../input.ts";
 import { keepsDigits, parseWithDigits } from "../raft-json.ts";
 import type { Store } from "../store.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { surviveOutputErrors } from "../terminal/stdout.ts";
 import { entryJson } from "./entry-json.ts";

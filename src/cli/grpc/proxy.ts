@@ -19,6 +19,7 @@ import {
   type ServerUnaryCall,
   type StatusObject,
 } from "@grpc/grpc-js";
+import { encodeHex } from "../../bytes/hex.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { CallQueue } from "./call-queue.ts";
 import { createAcceptor } from "./connections.ts";
@@ -236,7 +237,7 @@ function wireStatus({ code, message }: GrpcError): StatusObject {
  * a success and escape each space. This escapes only what gRPC and HTTP/2 forbid.
  */
 function trailersOf(message: string): Metadata {
-  const escape = (text: string): string => Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&");
+  const escape = (text: string): string => encodeHex(Buffer.from(text), "%").toUpperCase();
   const metadata = new Metadata();
   metadata.set("grpc-message", message.replace(/[^ -~]+|%|^ | $/g, escape));
   return metadata;

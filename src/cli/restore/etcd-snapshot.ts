@@ -14,7 +14,7 @@ import type { Revisions } from "../../kv/model.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
 import type { Context } from "../context.ts";
 import { withCopy } from "../files/paths.ts";
-import { plural } from "../terminal/format.ts";
+import { plural } from "../../support/format.ts";
 import { BboltFile, damaged, isMetaPage, metaBytes, type Slice } from "./bbolt.ts";
 import { headOf, isCompressed, plainBytes } from "./file-bytes.ts";
 

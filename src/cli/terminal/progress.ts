@@ -1,6 +1,6 @@
 /** Shows the progress and the remaining time of a long task on a terminal. */
 
-import { formatCount, formatDuration } from "./format.ts";
+import { formatCount, formatDuration } from "../../support/format.ts";
 
 /** A task that finishes sooner shows no progress. */
 const delayMs = 1000;

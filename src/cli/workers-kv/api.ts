@@ -5,11 +5,12 @@
  * limit, and retries transient failures.
  */
 
+import { backoffMs } from "../../support/backoff.ts";
 import { warnOfPlainText } from "../../client/base/arguments.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { networkFailure } from "../network/failure.ts";
 import { parseResponse } from "../raft-json.ts";
-import { formatDuration } from "../terminal/format.ts";
+import { formatDuration } from "../../support/format.ts";
 
 /**
  * Cloudflare allows 200 requests a second and 1,200 in five minutes. Beyond that it blocks all of a user's calls for five
@@ -68,7 +69,8 @@ export class CloudflareApi {
       });
       if (reply !== undefined && isQuotaSpent(reply)) throw failureOf(reply);
       const isDone = reply !== undefined && (!isTransient(reply) || attempt === maxAttempts);
-      this.resumeMs = Date.now() + Math.max(reply ? pauseSeconds(reply) * 1000 : 0, isDone ? 0 : 125 * 2 ** attempt);
+      const pauseMs = isDone ? 0 : backoffMs(attempt - 1, 500, Infinity);
+      this.resumeMs = Date.now() + Math.max(reply ? pauseSeconds(reply) * 1000 : 0, pauseMs);
       if (isDone) return reply;
     }
   }

@@ -5,8 +5,9 @@
  * identify each key by its `KeyId`.
  */
 
+import { decodeHex, encodeHex } from "../../bytes/hex.ts";
 import { checkArguments } from "./arguments.ts";
-import { bytesOf, toHex } from "./bytes.ts";
+import { bytesOf } from "./bytes.ts";
 import type { Bytes } from "./types.ts";
 
 /** A key in hexadecimal digits, which sort as its bytes do. */
@@ -14,11 +15,11 @@ export type KeyId = string;
 
 export function idOf(key: Bytes): KeyId {
   checkArguments({ key });
-  return toHex(bytesOf(key) ?? []);
+  return encodeHex(bytesOf(key) ?? []);
 }
 
 export function keyOf(id: KeyId): Uint8Array {
-  return Uint8Array.from(id.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
+  return decodeHex(id);
 }
 
 /**

@@ -100,8 +100,3 @@ export async function unlessAborted<Result>(
     limit.release();
   }
 }
-
-/** The pause before the next attempt, which doubles with each retry. Jitter keeps clients from returning together. */
-export function backoffMs(retries: number, firstMs: number, maxMs: number, minMs = 0): number {
-  return Math.max(Math.min(firstMs * 2 ** retries, maxMs), minMs) * (0.5 + Math.random() / 2);
-}

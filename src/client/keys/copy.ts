@@ -1,8 +1,9 @@
 /** Copies and moves keys, a page at a time. */
 
+import { encodeBase64 } from "../../bytes/base64.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, writeOptions } from "../base/arguments.ts";
-import { bytesOf, toBase64 } from "../base/bytes.ts";
+import { bytesOf } from "../base/bytes.ts";
 import { RaftError, messageOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
 import { isObject, jsonText } from "../base/json.ts";
@@ -94,7 +95,7 @@ export async function copy(
 function encoded(key: unknown): string {
   checkArguments({ key });
   // The check has refused all other types.
-  return toBase64(bytesOf(key) as Uint8Array);
+  return encodeBase64(bytesOf(key) as Uint8Array);
 }
 
 /**

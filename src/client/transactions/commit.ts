@@ -1,9 +1,10 @@
 /** Sends the commits of transactions and updates until their outcome is known. */
 
+import { backoffMs } from "../../support/backoff.ts";
 import type { Api } from "../transport/api.ts";
 import { endedError, isTransient, RaftError, withEarlier } from "../base/errors.ts";
 import { type CallOptions, withAmbiguity } from "../transport/http.ts";
-import { backoffMs, Limit, pause, timeoutOf } from "../base/limit.ts";
+import { Limit, pause, timeoutOf } from "../base/limit.ts";
 import { outlive } from "../base/outlive.ts";
 import type { Txn } from "../base/types.ts";
 import { type BatchResult, sendBatch } from "../keys/writing.ts";

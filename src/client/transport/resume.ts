@@ -6,10 +6,11 @@
  * to retry and when to give up.
  */
 
+import { backoffMs } from "../../support/backoff.ts";
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
 import { endedError, isOfAccount, isTransient, RaftError } from "../base/errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
-import { backoffMs, Limit, pause } from "../base/limit.ts";
+import { Limit, pause } from "../base/limit.ts";
 
 const firstPauseMs = 100;
 const maxPauseMs = 10_000;

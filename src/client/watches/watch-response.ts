@@ -7,8 +7,9 @@
  * visitor must not be able to ask for the history.
  */
 
+import { encodeBase64 } from "../../bytes/base64.ts";
 import { invalid, warn } from "../base/arguments.ts";
-import { fieldsOf, toBase64, utf8 } from "../base/bytes.ts";
+import { fieldsOf, utf8 } from "../base/bytes.ts";
 import type { RaftClient } from "../client.ts";
 import type { Collection } from "../collections/collection.ts";
 import type { CollectionChange, CollectionWatchOptions } from "../collections/collection-types.ts";
@@ -164,7 +165,7 @@ function shownValue(entry: ClientEntry): { readonly value: unknown; readonly enc
     text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
     return { value: /[/+]json\s*(?:;|$)/i.test(entry.contentType) ? entry.json() : text };
   } catch {
-    return text === undefined ? { value: toBase64(bytes), encoding: "base64" } : { value: text };
+    return text === undefined ? { value: encodeBase64(bytes), encoding: "base64" } : { value: text };
   }
 }
 

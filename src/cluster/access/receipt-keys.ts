@@ -10,7 +10,8 @@
  * key then gets an empty marker. 0.5.0 has used the shared key for every caller.
  */
 
-import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../bytes/hex.ts";
+import { sha256 } from "../../bytes/digest.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { maxContentTypeLength } from "../../kv/limits.ts";
 import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";

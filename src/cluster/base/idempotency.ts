@@ -9,7 +9,8 @@
  * even if it had no effect, because a second run would come after the later lines.
  */
 
-import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../bytes/hex.ts";
+import { sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import type { Command, CommandBody, CommandResult, TxnOperation } from "../../kv/model.ts";
 

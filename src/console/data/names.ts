@@ -1,6 +1,6 @@
 /** Keys in addresses and on the page, which can be any bytes. */
 
-import { toHex } from "../../client/base/bytes.ts";
+import { decodeHex, encodeHex } from "../../bytes/hex.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
@@ -11,18 +11,14 @@ const hexMark = "\u0000x";
 export function nameOf(key: Uint8Array): string {
   try {
     const text = decoder.decode(key);
-    return text.startsWith(hexMark) ? hexMark + toHex(key) : text;
+    return text.startsWith(hexMark) ? hexMark + encodeHex(key) : text;
   } catch {
-    return hexMark + toHex(key);
+    return hexMark + encodeHex(key);
   }
 }
 
 export function bytesOfName(name: string): Uint8Array {
-  if (!name.startsWith(hexMark)) return encoder.encode(name);
-  const digits = name.slice(hexMark.length);
-  return Uint8Array.from({ length: digits.length / 2 }, (_, at) =>
-    Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16),
-  );
+  return name.startsWith(hexMark) ? decodeHex(name.slice(hexMark.length)) : encoder.encode(name);
 }
 
 /** How the page shows a name: control characters are visible. */

@@ -1,5 +1,6 @@
 /** Validates the type, the lifetime and the metadata that the user has typed for a key. */
 
+import { parseDurationMs } from "../../support/duration.ts";
 import { findJsonSyntaxError } from "./json.ts";
 
 export interface TypedProperties {
@@ -16,8 +17,6 @@ export interface Properties {
   /** The header `X-Raft-Metadata`. Undefined keeps the stored one. */
   readonly metadata?: string;
 }
-
-const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /**
  * Throws an `Error` for invalid text.
@@ -36,9 +35,9 @@ export function propertiesIn(typed: TypedProperties, shownMetadata?: string): Pr
 
 function lifetimeIn(text: string): Properties["lifetime"] {
   if (text === "") return "none";
-  const [, count, unit = ""] = /^(\d+) ?(s|min|m|h|d)$/.exec(text) ?? [];
-  const ttlMs = Number(count) * (unitsMs[unit] ?? 0);
-  if (ttlMs > 0 && Number.isSafeInteger(ttlMs)) return { ttlMs };
+  const ttlMs = parseDurationMs(text, ["s", "m", "min", "h", "d"]) ?? 0;
+  // `1.000s` may mean a thousand seconds.
+  if (ttlMs > 0 && !text.includes(".")) return { ttlMs };
   throw new Error(`“${text}” is not a valid TTL. Enter a whole number with a unit, such as 90s, 10m, 12h or 30d.`);
 }
 

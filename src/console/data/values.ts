@@ -5,6 +5,7 @@
  * a hex dump, to preview it in one line, and to compare two versions line by line.
  */
 
+import { encodeHex } from "../../bytes/hex.ts";
 import type { Entry } from "../../client/index.ts";
 
 export type ValueKind = "json" | "text" | "image" | "bytes";
@@ -46,7 +47,7 @@ export function previewOf(
 }
 
 function hexOf(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+  return encodeHex(bytes, " ").trimStart();
 }
 
 function imageTypeOf(contentType: string): string | undefined {

@@ -5,7 +5,8 @@
  * hashed.
  */
 
-import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../bytes/hex.ts";
+import { sha256 } from "../../bytes/digest.ts";
 import { isIdentifier } from "../../env.ts";
 import { ownText } from "../../support/own-text.ts";
 

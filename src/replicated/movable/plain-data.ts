@@ -6,7 +6,8 @@
  * object has taken since.
  */
 
-import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../bytes/hex.ts";
+import { sha256 } from "../../bytes/digest.ts";
 import { quoted } from "../../sql/table-shape.ts";
 import { nextEvent } from "../../support/observed.ts";
 import { classSchema } from "../transfer/class-schema.ts";

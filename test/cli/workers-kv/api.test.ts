@@ -29,8 +29,12 @@ test.each([
   [{ status: 429, headers: { "retry-after": "42" } }, 42_000],
   [{ status: 429 }, 300_000],
   [{ headers: { ratelimit: '"burst";r=90;t=60, "default";r=0;t=30' } }, 30_000],
-  [{ status: 502 }, 250],
-  [new Error("reset"), 250],
 ])("after %j, waits %d ms", async (first, waitMs) => {
   expect((await timesOf(2, first))[1]).toBe(waitMs);
+});
+
+test.each([{ status: 502 }, new Error("reset")])("after %j, waits 250 to 500 ms", async (first) => {
+  const [, waitMs] = await timesOf(2, first);
+  expect(waitMs).toBeGreaterThanOrEqual(250);
+  expect(waitMs).toBeLessThanOrEqual(500);
 });

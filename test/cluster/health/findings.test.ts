@@ -140,7 +140,7 @@ test("the storage that is full first is named, once it matters", () => {
     "All 3 nodes respond. One can fail without affecting clients.",
   ]);
   expect(textsOf(filled("n1", 4e9, 18), filled("n2", 4e9, 17), node("n3"))).toEqual([
-    "At the current rate, n2 will be full in 17 days (4.0 GB of 10.0 GB).",
+    "At the current rate, n2 will be full in 17 d (4.0 GB of 10.0 GB).",
   ]);
 });
 

@@ -125,9 +125,9 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await expect
       .poll(() => page.locator(".keys :is(.name, .preview)").allTextContents(), patience)
       .toEqual([
-        "login/ada limit per 1 day",
+        "login/ada limit per 1 d",
         "2 used",
-        "mail/100%2F sliding limit per 1 day",
+        "mail/100%2F sliding limit per 1 d",
         "3 used",
         "webhook/e1 once",
         'returned {"paid":true}',

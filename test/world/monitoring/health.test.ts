@@ -227,8 +227,8 @@ test("the age of the last backup is shown, and warns when it has failed or is ov
     await operator.write("unplanned");
     await world.sleep(27 * hourMs);
     expect((await operator.health()).findings.map(({ group, text }) => `${group}: ${text}`)).toEqual([
-      "_system: The last backup is 1.1 days old.",
-      "default: The last backup is 1.1 days old.",
+      "_system: The last backup is 27 h old.",
+      "default: The last backup is 27 h old.",
     ]);
   }));
 
