@@ -5,7 +5,7 @@
  * `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
  */
 
-import { intercept } from "../../replicated/sandbox/global-patch.ts";
+import { intercept } from "../../sandbox/global-patch.ts";
 import { type ClockState, stateGlobal } from "./state.ts";
 
 export const clockState = (Reflect.get(globalThis, stateGlobal) as ClockState | undefined) ?? { aheadMs: 0, nodes: {} };

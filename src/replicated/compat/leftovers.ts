@@ -15,7 +15,7 @@ import { keyedTables, shareRowids } from "./common-rowids.ts";
 import { modeTable, withQuietTrigger } from "../tables/fence.ts";
 import type { Recorder } from "../tables/recorder.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
-import { readStatements } from "../tables/statement.ts";
+import { readStatements } from "../../sql/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** This mark is stored once a migration of this release, or a later one, has checked the rowids and definitions. */

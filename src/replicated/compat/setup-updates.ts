@@ -8,7 +8,7 @@
  */
 
 import { writtenTable, withViews } from "../tables/reach.ts";
-import type { Statement } from "../tables/statement.ts";
+import type { Statement } from "../../sql/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Notices when a setup writes to a key or a table that it has read before. */

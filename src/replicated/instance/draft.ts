@@ -12,7 +12,7 @@ import type { SqlCursor, SqlRow } from "../../state-machine.ts";
 import { lacksDefinition } from "../compat/missed-definitions.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor, skipRows } from "../tables/read-cursor.ts";
-import type { Statement } from "../tables/statement.ts";
+import type { Statement } from "../../sql/statement.ts";
 import { StoredValues } from "../tables/stored-values.ts";
 import type { StorageScope } from "./class-storage.ts";
 import { noRows, statementwise } from "./constructor-sql.ts";

@@ -16,7 +16,7 @@ import { listed, literal, mentionOfRow, quoted } from "../../sql/table-shape.ts"
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents, writtenTables } from "./reach.ts";
-import { type Statement, tableAfter } from "./statement.ts";
+import { type Statement, tableAfter } from "../../sql/statement.ts";
 import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 

@@ -13,7 +13,7 @@ import { literal } from "../../sql/table-shape.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { withClassTablesOnly } from "./own-schema.ts";
-import { beginOf, createsTrigger, type Statement } from "./statement.ts";
+import { beginOf, createsTrigger, type Statement } from "../../sql/statement.ts";
 
 /**
  * This table has a row while a node applies changes from the log, which switches the class's triggers off. Its columns

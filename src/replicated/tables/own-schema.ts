@@ -9,7 +9,7 @@
 import { isOwnNameIn } from "../../sql/own-names.ts";
 import { literal } from "../../sql/table-shape.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Statement } from "./statement.ts";
+import type { Statement } from "../../sql/statement.ts";
 
 /** Returns the text of a statement that finds the tables of the class only. */
 export function withClassTablesOnly(statement: Statement): string {

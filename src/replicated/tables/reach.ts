@@ -11,7 +11,7 @@
 import { shadowEnds } from "../../sql/definitions.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "./statement.ts";
+import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "../../sql/statement.ts";
 import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */

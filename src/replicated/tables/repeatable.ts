@@ -13,7 +13,14 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
-import { hasDates, mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import {
+  hasDates,
+  mayVary,
+  readStatements,
+  type Statement,
+  variesBesideDates,
+  withoutClock,
+} from "../../sql/statement.ts";
 import { expressionsOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */

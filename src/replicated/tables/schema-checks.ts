@@ -8,7 +8,7 @@
 
 import { folded } from "../../sql/tokens.ts";
 import { readsSearch, withViews } from "./reach.ts";
-import { createsFromSelect, mayVary, type Statement, tableAfter } from "./statement.ts";
+import { createsFromSelect, mayVary, type Statement, tableAfter } from "../../sql/statement.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
 /** Whether it is `CREATE` of something that exists. @param words one of them precedes its name */

@@ -16,7 +16,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { hasOwnRows, isSearch, needsFormat } from "./search-rows.ts";
-import { createsFromSelect, type Statement, tableAfter } from "./statement.ts";
+import { createsFromSelect, type Statement, tableAfter } from "../../sql/statement.ts";
 import type { Runner } from "../base/steps.ts";
 import {
   asLargeAsCopy,

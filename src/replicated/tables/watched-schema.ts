@@ -35,7 +35,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import { type ConvertedKey, convertedKeys, type KeyTypes, readKeyTypes } from "./converted-keys.ts";
 import { modeTable } from "./fence.ts";
 import { hasRowsTable } from "./search-rows.ts";
-import { makesJson, mayVary, replaces } from "./statement.ts";
+import { makesJson, mayVary, replaces } from "../../sql/statement.ts";
 
 export interface WatchedTable extends TableShape {
   /** Its position among the tables, which is the same on every node. */

@@ -13,7 +13,7 @@ import { type Exact, RawText, readExact } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { failureOf } from "../base/replicated-class.ts";
-import { makesJson } from "../tables/statement.ts";
+import { makesJson } from "../../sql/statement.ts";
 import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
 import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
 

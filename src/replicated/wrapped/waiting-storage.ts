@@ -15,7 +15,7 @@ import type { GuardedStorage } from "../instance/guarded-context.ts";
 import { arrive } from "../sandbox/gates.ts";
 import { openIterator } from "../tables/open-iterator.ts";
 import { ReadCursor } from "../tables/read-cursor.ts";
-import { readStatements } from "../tables/statement.ts";
+import { readStatements } from "../../sql/statement.ts";
 import type { Life } from "./life.ts";
 import { atPlatformPace } from "./platform-pace.ts";
 import { transactionHandle } from "./transaction-handle.ts";

@@ -7,9 +7,9 @@
  * `random()` does. `ClassSql` calls `readStatements` for each `exec()`.
  */
 
-import { isOwnName } from "../../sql/own-names.ts";
-import { type Token, tokensOf } from "../../sql/tokens.ts";
-import { ownText } from "../../support/own-text.ts";
+import { isOwnName } from "./own-names.ts";
+import { type Token, tokensOf } from "./tokens.ts";
+import { ownText } from "../support/own-text.ts";
 
 export interface Statement {
   readonly text: string;

@@ -1,8 +1,8 @@
 /** Tests what is read in the text of statements. */
 
 import { expect, test } from "vitest";
-import { mayVary, readStatements } from "../../../src/replicated/tables/statement.ts";
-import { tokensOf } from "../../../src/sql/tokens.ts";
+import { mayVary, readStatements } from "../../src/sql/statement.ts";
+import { tokensOf } from "../../src/sql/tokens.ts";
 
 test.each([
   ["SELECT replace(name, ';', 'INSERT') FROM items", ["read"]],

@@ -1,8 +1,8 @@
 /**
  * Random numbers that follow from a seed.
  *
- * While a replicated method runs, `Math.random` and the random functions of `crypto` draw from a `Chance`
- * (`deterministic-globals.ts`). A class can use the results as secrets, so the generator is a cipher.
+ * While a replicated method or `apply` runs, `Math.random` and the random functions of `crypto` draw from a `Chance`
+ * (`same-world.ts`). The code can use the results as secrets, so the generator is a cipher.
  */
 
 import { encodeHex } from "../../bytes/hex.ts";

@@ -1,0 +1,51 @@
+/**
+ * Replaces the globals through which a user's code could see something else on each node, or in each run.
+ *
+ * The methods of replicated classes and the `apply` of state machines both run in such a world. Its globals are those
+ * of the whole isolate, so the loan must end before the next event.
+ */
+
+import type { Chance } from "./chance.ts";
+import type { Loan } from "./global-patch.ts";
+
+/** Both are asked at each use. */
+export interface World {
+  timeMs(): number;
+  /** @param isSecret whether the code may rely on it that the values can't be guessed */
+  chance(isSecret: boolean): Chance;
+}
+
+/** Lets the clocks show the world's time, and random values follow from its chance. */
+export function lendTimeAndChance(loan: Loan, world: World): void {
+  const now = (): number => world.timeMs();
+  loan.lend(Date, "now", now);
+  loan.lend(performance, "now", now);
+  loan.lend(Math, "random", () => world.chance(false).number());
+  loan.lend(crypto, "randomUUID", () => world.chance(true).uuid());
+  loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
+    if (view !== null) world.chance(true).draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+    return view;
+  });
+}
+
+export type WayOut = "fetch" | "setInterval" | "scheduler" | "caches" | "WebSocket";
+
+/**
+ * Returns a function that closes the globals which reach the outside, or wait for it.
+ *
+ * @param refuse is called in place of a function, or for each member of an object
+ */
+export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => unknown): (loan: Loan) => void {
+  const call = (name: WayOut) => (): unknown => refuse(name, true);
+  const members = (name: WayOut): object => new Proxy({}, { get: () => refuse(name, false) });
+  const objects = Object.entries({
+    scheduler: members("scheduler"),
+    caches: members("caches"),
+    // Only connecting is refused. Code for accepted sockets needs the constants and the prototype.
+    WebSocket: new Proxy(WebSocket, { construct: call("WebSocket") as () => object }),
+  });
+  return (loan) => {
+    for (const name of ["fetch", "setInterval"] as const) loan.lend(globalThis, name, call(name));
+    for (const [name, object] of objects) loan.replace(globalThis, name, object);
+  };
+}
