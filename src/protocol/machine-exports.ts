@@ -11,17 +11,6 @@ import { ByteReader, ByteWriter } from "../bytes/records.ts";
 /** They take an `ExportRequest` and an `ImportRequest`. */
 export const transferPath = { export: "/export-state", import: "/import-state" } as const;
 
-/**
- * Adds these paths to the library's own types, but not to the published declarations. Users' programs override the
- * methods of `ClusterClient` that take a path, so the published type of a path has to stay as it is.
- */
-export interface UnexportedPaths {
-  /** @internal */
-  readonly "/export-state": true;
-  /** @internal */
-  readonly "/import-state": true;
-}
-
 /** What an export says of itself. It is also the first frame of a stored one, as JSON. */
 export interface ExportDescription {
   /** Exports with the same id have the same pages. */

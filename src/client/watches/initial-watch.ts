@@ -104,7 +104,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     this.messages = resume(() => this.open(), this.end, timeoutOf(options, api.server.timeoutMs) + 100);
   }
 
-  /** Waits until the watch has started. @hidden */
+  /** Waits until the watch has started. @internal */
   async start(): Promise<this> {
     if ((await this.messages.next()).done === true) {
       throw new RaftError("aborted", "The watch was closed before it started.");

@@ -44,7 +44,7 @@ export interface Target {
   /**
    * Whether the caller is itself a node, with a client of its own. The platform lets an object have six calls open, and
    * a node may have only two of them left for its client. So it searches less for leaders, and bundles more calls.
-   * @hidden
+   * @internal
    */
   readonly hasFewCalls?: boolean;
   /**
@@ -54,41 +54,41 @@ export interface Target {
   /**
    * Called before each attempt to call the leader. Throws if the attempt must not be made, for example because the
    * caller has lost its rights since the request began.
-   * @hidden
+   * @internal
    */
   readonly checkAgain?: (() => Promise<void>) | undefined;
-  /** The caller's rights. Missing: all. @hidden */
+  /** The caller's rights. Missing: all. @internal */
   readonly access?: Access | undefined;
   /**
    * For a call of the system group that is made on a caller's behalf: throws if that caller has lost the right to it.
-   * @hidden
+   * @internal
    */
   readonly authorize?: (() => Promise<void>) | undefined;
-  /** The limit on the caller's request rate. Without it, the caller may send any number of requests. @hidden */
+  /** The limit on the caller's request rate. Without it, the caller may send any number of requests. @internal */
   readonly rate?: RequestRate | undefined;
   /**
    * The writes that the client's request has sent so far. Without it, an error says only whether its own call may have
-   * taken effect. @hidden
+   * taken effect. @internal
    */
   readonly writes?: SentWrites | undefined;
   /**
    * Counts a large answer in the isolate's memory budget while the request uses it. Missing: it counts only while it
-   * arrives. @hidden
+   * arrives. @internal
    */
   readonly memory?: AnswerHolder | undefined;
-  /** Whether the directory must have the group. Missing: the first call creates it. @hidden */
+  /** Whether the directory must have the group. Missing: the first call creates it. @internal */
   readonly mustExist?: boolean;
   /**
    * The error of a read of the directory that has just failed. A backup then does not wait for the directory again.
-   * @hidden
+   * @internal
    */
   readonly directoryError?: ApiError | undefined;
   /**
    * Whether the deployment's monitor may keep a report on the group's health. A failed request then marks that report
-   * as outdated. @hidden
+   * as outdated. @internal
    */
   readonly isMonitored?: boolean;
-  /** The state machine for which the library encodes its commands and queries. Missing: the user encodes them. @hidden */
+  /** The state machine for which the library encodes its commands and queries. Missing: the user encodes them. @internal */
   readonly machine?: LibraryMachine | undefined;
 }
 

@@ -155,7 +155,7 @@ export class ApiError extends Error {
   readonly code: ErrorCode;
   /** True if a command may have taken effect, or still may. */
   readonly ambiguous: boolean;
-  /** @hidden */
+  /** @internal */
   readonly isConclusive: boolean;
   /** Headers for the HTTP response that reports the error. */
   readonly headers: Readonly<Record<string, string>>;
@@ -177,7 +177,7 @@ export class ApiError extends Error {
     this.facts = details.facts ?? {};
   }
 
-  /** @hidden */
+  /** @internal */
   messageIn(terms: Terms): string {
     return spell(this.#message, terms);
   }

@@ -36,11 +36,11 @@ export interface SubscribeOptions extends SubscribeRequest {
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
   readonly signal?: AbortSignal | undefined;
-  /** The stream's place in the isolate's count of open watches. The stream releases it at its end. @hidden */
+  /** The stream's place in the isolate's count of open watches. The stream releases it at its end. @internal */
   readonly slot?: Slot | undefined;
   /**
    * Schedules each reopening of the stream. It is meant for a request with many streams, because those tend to fail
-   * together. @hidden
+   * together. @internal
    */
   readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;
 }

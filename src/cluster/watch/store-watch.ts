@@ -26,7 +26,9 @@ import type { Target } from "../access/target.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
 
 /** The read options apply to the state at the start of the watch. */
-export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOptions, "inTurn"> {
+export interface WatchOptions extends KeySpan, ReadOptions {
+  /** @internal */
+  readonly inTurn?: SubscribeOptions["inTurn"];
   /** The start of the watch. Missing: the next change. */
   readonly from?: WatchPoint;
   /**
@@ -64,6 +66,7 @@ const present: WatchPoint = { revision: 0, events: 0 };
 /**
  * Counts a watch on these keys towards the isolate's memory. The caller may use the result for several watches, one at
  * a time. Throws `overloaded` if too many are open.
+ * @internal
  */
 export function enterWatch({ access }: Target, { key, rangeEnd, isPlain }: WatchOptions): Slot {
   const bytes = watchBytesFor(isPlain === true ? "plain" : "stateful", key.length + (rangeEnd?.length ?? 0));

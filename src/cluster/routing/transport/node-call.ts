@@ -21,7 +21,7 @@ import {
   refusalStatus,
   unlistedMessage,
 } from "../../../protocol/calls.ts";
-import type { UnexportedPaths } from "../../../protocol/machine-exports.ts";
+import type { transferPath } from "../../../protocol/machine-exports.ts";
 import { parseJson } from "../../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
 import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../protocol/platform-refusals.ts";
@@ -111,7 +111,10 @@ export const maxMessageBytes = 64 * 1024 * 1024;
 export interface NodeCall {
   readonly env: Env;
   readonly group: string;
-  readonly path: (typeof internalPath)[keyof typeof internalPath] | typeof memberRecord.path | keyof UnexportedPaths;
+  readonly path:
+    | (typeof internalPath)[keyof typeof internalPath]
+    | typeof memberRecord.path
+    | (typeof transferPath)[keyof typeof transferPath];
   readonly body: Uint8Array | null;
   /** See `internalHeader.machine`. */
   readonly machine?: LibraryMachine | undefined;
