@@ -51,7 +51,7 @@ async function tryStore(project: Project): Promise<void> {
   await project.run(`npx raftctl put greeting hello --url ${url.origin} --token secret`);
   await expectText(url, "/greeting", '{"greeting":"hello"}');
   await expectText(url, "/", "app.js", { headers: { accept: "text/html" } });
-  await expectText(url, "/live/cron", "has run", { method: "POST", headers });
+  await expectText(url, "/_durable-raft/cron", "has run", { method: "POST", headers });
 }
 
 async function tryNotes(project: Project): Promise<void> {
@@ -60,8 +60,8 @@ async function tryNotes(project: Project): Promise<void> {
   await expectText(url, "/notes", "[]");
   await expectText(url, "/raft/", "app.js", { headers: { accept: "text/html" } });
   await expectText(url, "/raft/v1/objects/NOTES/backups?name=everybody", "size_bytes", { method: "POST" });
-  await expectText(url, "/live/cron", "has run", { method: "POST" });
-  await expectText(url, "/live/network", '"everybody/n2":"enam"');
+  await expectText(url, "/_durable-raft/cron", "has run", { method: "POST" });
+  await expectText(url, "/_durable-raft/network", '"everybody/n2":"enam"');
   const path = "src/worker.ts";
   project.write(path, readFileSync(join(project.folder, path), "utf8").replace("Not found", "Changed"));
   const hasChanged = (): Promise<boolean> =>

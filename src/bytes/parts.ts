@@ -23,8 +23,7 @@ export function encodeLengthPrefixed(part: Uint8Array): Uint8Array<ArrayBuffer> 
 }
 
 /**
- * Encodes a note: a number between two parts that is meant for the reader of the stream, such as the node's new term. A
- * reader of 0.3.0 refuses it.
+ * Encodes a note: a number between two parts that is meant for the reader of the stream, such as the node's new term.
  */
 export function encodeNote(note: number): Uint8Array {
   return new ByteWriter(16).u32(noteMark).bytes(new ByteWriter(8).u53(note).finish()).finish();

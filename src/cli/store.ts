@@ -124,7 +124,7 @@ export interface ClusterStatus {
   /** The group sends nothing until the next request. */
   readonly isIdle: boolean;
   readonly nodes: readonly NodeStatus[];
-  /** Missing for etcd, and for servers before 0.3.0. */
+  /** Missing for etcd. */
   readonly health?: Health | undefined;
   readonly backup?: BackupAge | null | undefined;
   /** A message about the latest election, if the server knows its cause. */

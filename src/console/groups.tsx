@@ -37,7 +37,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
   const matches = all.value?.filter(({ group }) => matchesFilter(filter, group));
   const groups = isFiltered ? matches?.slice(0, pageGroups).map(withState) : page.value?.groups;
   const states = useGroupStates(session, page.value?.groups.map(({ group }) => group) ?? []);
-  const unavailable = [...states].flatMap(([group, state]) => (state?.health?.available === false ? [group] : []));
+  const unavailable = [...states].flatMap(([group, state]) => (state?.health.available === false ? [group] : []));
   const reload = (): void => {
     page.reload();
     all.reload();
@@ -53,7 +53,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
       <div aria-live="polite">
         {unavailable.toSorted().map((group) => (
           <p key={group} class="notice bad">
-            <b>{group} is unavailable.</b> {states.get(group)?.health?.summary}{" "}
+            <b>{group} is unavailable.</b> {states.get(group)?.health.summary}{" "}
             <a href={linkToGroup("cluster", group)}>See what to do</a>
           </p>
         ))}
@@ -124,7 +124,7 @@ function linkToGroup(view: string, group: string): string {
 /** Names the most urgent finding, such as "no majority". */
 function healthOf(state: GroupState | null | undefined): VNode | string {
   if (state === null) return "unknown";
-  if (state?.health === undefined) return "–";
+  if (state === undefined) return "–";
   const { level, summary, findings } = state.health;
   return (
     <span class={`health-${tones[level]}`} title={summary}>

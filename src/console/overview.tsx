@@ -32,7 +32,7 @@ const electionMs = 1500;
  */
 async function settledStatus({ admin }: Session): Promise<GroupState> {
   const state = await admin.status();
-  if (state.health?.findings[0]?.code !== "no_leader") return state;
+  if (state.health.findings[0]?.code !== "no_leader") return state;
   await new Promise((resolve) => setTimeout(resolve, electionMs));
   return await admin.status();
 }
@@ -51,7 +51,7 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
       <h1>Overview</h1>
       <div aria-live="polite">
         <Problem error={status.error} retry={status.reload} />
-        {state && <Findings findings={state.health?.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
+        {state && <Findings findings={state.health.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
       </div>
       <Group session={session} status={status} hasTour={isLive && mayOpen(session.rights, "live")} />
       <div class="tiles">
@@ -111,7 +111,7 @@ function Group({ session, status: { value: state, error }, hasTour }: GroupOptio
 }
 
 function leadershipOf({ leader, quiescent, health }: GroupState): string {
-  if (leader !== null && health?.available === false) return "This group is unavailable";
+  if (leader !== null && !health.available) return "This group is unavailable";
   if (leader !== null) return `${leader} leads this group`;
   return quiescent ? "This group is idle" : "This group has no leader";
 }

@@ -30,8 +30,6 @@ export interface LocalWorker {
   readonly configured?: WorkerOptions;
   /** Whether static assets are served before the Worker is asked. Only the first Worker of a process can have that. */
   readonly routesAssets?: boolean;
-  /** A further binding of its static assets. */
-  readonly assetsBinding?: string;
 }
 
 export interface LocalService {
@@ -124,7 +122,6 @@ async function toWorkerOptions(worker: LocalWorker, projectPath: string | undefi
         ...mapValues(services, (service) => ({ type: "worker", ...service })),
         ...Object.fromEntries(namespaces.map((id) => [id, { type: "kv", id }])),
         ...Object.fromEntries(buckets.map((bucket) => [bucket, { type: "r2", name: bucket }])),
-        ...(worker.assetsBinding !== undefined && { [worker.assetsBinding]: { type: "assets" } }),
         ...converted?.config.env,
       },
       exports: { ...configured?.config.exports, ...converted?.config.exports },

@@ -4,18 +4,25 @@ import { expect, test } from "vitest";
 import { runFor, splitOperands } from "../../src/cli/commands/watch-command.ts";
 import type { Change } from "../../src/client/index.ts";
 
-test.each([
-  ["a -- sh", ["a"], 0],
-  ["a b -- sh -c x", ["a", "b"], 0],
-  ["-- a sh", ["a", "sh"], 0],
-  ["+a -- -z", ["+a", "-z"], 0],
-  ["a/1 -- a/9", ["a/1", "a/9"], 1],
-])("watch %s has the keys %j and %i warnings", (text, keys, count) => {
+function split(text: string): ReturnType<typeof splitOperands> {
   const line = text.split(" ");
-  const operands = line.filter((word) => word !== "--");
-  const warnings: string[] = [];
-  const split = splitOperands(operands, line, {}, (sentence) => warnings.push(sentence));
-  expect([split, warnings.length]).toEqual([{ keys, command: operands.slice(keys.length) }, count]);
+  return splitOperands(
+    line.filter((word) => word !== "--"),
+    line,
+  );
+}
+
+test.each([
+  ["a -- sh", ["a"], ["sh"]],
+  ["a b -- sh -c x", ["a", "b"], ["sh", "-c", "x"]],
+  ["-- a sh", ["a", "sh"], []],
+  ["+a -- -z", ["+a", "-z"], []],
+])("watch %s has the keys %j and the command %j", (text, keys, command) => {
+  expect(split(text)).toEqual({ keys, command });
+});
+
+test("a word after -- that is no program is refused", () => {
+  expect(() => split("a/1 -- a/9")).toThrow("The command a/9 was not found.");
 });
 
 test.each([

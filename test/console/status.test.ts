@@ -21,6 +21,8 @@ const state = (nodes: readonly NodeState[], leader: string | null = "n1") => ({
   joint: false,
   group_id: null,
   nodes,
+  backup: null,
+  cost: null,
 });
 
 test("a group tolerates the loss of less than half of its voters", () => {

@@ -1,4 +1,4 @@
-/** Tests that each face and each restore treats the private keys as their table says, also beside 0.5.0. */
+/** Tests that each face and each restore treats the private keys as their table says, also those that 0.5.0 has stored. */
 
 import { beforeEach, describe, expect, test } from "vitest";
 import * as present from "../../src/client/index.ts";
@@ -209,25 +209,16 @@ describe("the result of a transaction", () => {
     expect(await raft.getJson("billing/runs")).toBe(1);
   });
 
-  const versions = ["former", "present"] as const;
-  const pairs = versions.flatMap((client) => versions.map((worker) => [client, worker] as const));
-
-  test.each([[["a/"]], [["common/", "a/"]]])(
-    "of a token with %j is made once by any clients and Workers of 0.5.0 and today",
-    async (prefixes) => {
-      const token = await tokenOf("a", prefixes);
-      const cases = pairs.flatMap((first) =>
-        pairs.flatMap((again) => ["", "a/"].map((start) => ({ first, again, start }))),
-      );
-      for (const [at, { first, again, start }] of cases.entries()) {
-        expect(await order(clientOf(token, ...first), "a", `${start}${at}`)).toBe("secret of a");
-        const repeated = order(clientOf(token, ...again), "a", `${start}${at}`);
-        const isOutOfReach = prefixes.length > 1 && !first.includes("former") && again.includes("former");
-        expect(await repeated.catch(String)).toMatch(isOutOfReach ? /result_forgotten|invalid_body/ : "secret of a");
+  test.each([[["a/"]], [["common/", "a/"]]])("of a token with %j is made once, also after 0.5.0", async (prefixes) => {
+    const token = await tokenOf("a", prefixes);
+    for (const first of ["former", "present"] as const) {
+      for (const key of [first, `a/${first}`]) {
+        expect(await order(clientOf(token, first, first), "a", key)).toBe("secret of a");
+        expect(await order(clientOf(token), "a", key)).toBe("secret of a");
       }
-      expect(await raft.getJson("a/runs")).toBe(cases.length);
-    },
-  );
+    }
+    expect(await raft.getJson("a/runs")).toBe(4);
+  });
 
   test("that 0.5.0 has stored goes to its author's peers, but not to a tenant with a common prefix", async () => {
     const [north, peer, south] = [
@@ -241,19 +232,5 @@ describe("the result of a transaction", () => {
       "secret of north",
     ]);
     expect(await raft.getJson("north/runs")).toBe(1);
-  });
-
-  test("is stored once if a Worker of 0.5.0 gets the commit after a lookup at today's", async () => {
-    const token = await tokenOf("a", ["common/", "a/"]);
-    const fetch = (url: string, init: RequestInit): Promise<Response> =>
-      url.endsWith("/get")
-        ? server.send("POST", url, init)
-        : asRequest(async () => await formerWorker.default.fetch(new Request(url, init), server.nodes.env(variables)));
-    const client = present.connect({ url: "http://localhost", fetch, token });
-    expect([await order(client, "a"), await order(client, "a"), await raft.getJson("a/runs")]).toEqual([
-      "secret of a",
-      "secret of a",
-      1,
-    ]);
   });
 });

@@ -83,7 +83,7 @@ test("random runs find a violation if nodes vote for outdated logs", () => {
 test("the link of a run gives the same picture, however the run was divided into frames", () => {
   for (const seed of seeds(30)) {
     const run = visit(seed);
-    expect(pictureOf(new Run(stories, planOf(stories, linkOf(run.plan)).plan))).toBe(pictureOf(run));
+    expect(pictureOf(new Run(stories, planOf(linkOf(run.plan)).plan))).toBe(pictureOf(run));
   }
 });
 
@@ -144,13 +144,13 @@ describe("in the story of the partition", () => {
 
 test.each([
   ["story=none", 'there is no story "none"'],
-  ["story=election&step=99", "the story has no step 99"],
-  ["story=election&step=0", "the story has no step 0"],
+  ["story=election&scene=99", "the story has no step 99"],
+  ["story=election&scene=0", "the story has no step 0"],
   ["story=election&at=600001", "its time must be a whole number up to 600000"],
   ["story=election&at=9&do=0+run+999999999", '"0 run 999999999" is not an action'],
   ["story=election&at=9&do=5+heal.4+heal", "not in the order of their times"],
   ["story=election&at=9&do=0+crash+S7", "no node S7"],
   ["story=election&at=9&do=0+drop+7", "no message 7 is in flight"],
 ])("the link %s is refused with its cause", (link, cause) => {
-  expect(() => new Run(stories, planOf(stories, link).plan)).toThrow(cause);
+  expect(() => new Run(stories, planOf(link).plan)).toThrow(cause);
 });

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { readStoryFiles } from "../../scripts/lib/lab.ts";
 import { brokenRules } from "../../src/lab/engine/broken-rules.ts";
 import { replayFile } from "../../src/lab/engine/scenario-file.ts";
-import { planOf, startOf } from "../../src/lab/run/plan.ts";
+import { startOf } from "../../src/lab/run/plan.ts";
 import { Run } from "../../src/lab/run/run.ts";
 import { mutants } from "../sim/mutants.ts";
 import { damages, stepOf, stories } from "./stories.ts";
@@ -28,15 +28,6 @@ test.each(stories)("each step of $id has one short sentence", ({ steps }) => {
   const lengths = captions.map((caption) => caption.split(" ").length);
   expect(Math.max(...lengths)).toBeLessThanOrEqual(17);
   expect(lengths.reduce((sum, length) => sum + length) / lengths.length).toBeLessThan(13);
-});
-
-test.each([
-  ["story=election&step=10", "election", "The client writes x"],
-  ["story=figure-8-d&step=5", "figure-8-d", "S1 leads term 4"],
-  ["story=figure-8-d&step=10&broken=1", "figure-8-d", "No promise is broken"],
-  ["story=joint-change&step=3", "joint-change", "S1 applies it"],
-])("the link %s of release 0.7.0 leads to the state that it had there", (link, id, words) => {
-  expect(planOf(stories, link).plan.step).toBe(stepOf(id, words));
 });
 
 test("a leader that was replaced answers no read, and its client gets the new value from the next one", () => {

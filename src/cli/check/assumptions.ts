@@ -57,7 +57,7 @@ const runtimeChanges = {
 export function assessRuntime({ probes }: NodeSurvey): Outcome {
   const found = (holds: boolean): string[] =>
     Object.entries(runtimeChanges).flatMap(([name, cost]) =>
-      probes.some(({ runtime }) => runtime?.[name] === holds) ? [cost] : [],
+      probes.some(({ runtime }) => runtime[name] === holds) ? [cost] : [],
     );
   const [changed, confirmed] = [found(false), found(true)];
   if (changed.length > 0) return warned(`${changed.join(" ")} That costs speed, but no write.`, platformChanged);

@@ -22,13 +22,11 @@ export interface NodeProbe {
   readonly clock_offset_ms: number;
   readonly clock_margin_ms: number;
   readonly calls_at_once: number;
-  /**
-   * How many calls from two events of one object ran at once. Missing if the deployment runs a release before 0.5.0.
-   */
-  readonly object_calls_at_once?: number | null;
+  /** How many calls from two events of one object ran at once. */
+  readonly object_calls_at_once: number | null;
   readonly timer_fired: boolean;
-  /** Whether each undocumented behaviour of the runtime still holds. Missing if the deployment runs 0.3.0. */
-  readonly runtime?: Readonly<Record<string, boolean | null>>;
+  /** Whether each undocumented behaviour of the runtime still holds. */
+  readonly runtime: Readonly<Record<string, boolean | null>>;
 }
 
 /** The state of a node, with fields that `GET /cluster` returns but the client's type omits. */

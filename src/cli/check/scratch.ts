@@ -101,10 +101,7 @@ export class Scratch {
     return (await response.json()) as Result;
   }
 
-  /**
-   * Deletes the backups of a scratch group, if it has any. Throws `not_found` if the deployment runs an older release
-   * that does not have this route.
-   */
+  /** Deletes the backups of a scratch group, if it has any. */
   async deleteBackups(group: string, signal: AbortSignal): Promise<void> {
     const response = await new RaftAdmin(this.client(group)).request("scratch-backups", { method: "DELETE", signal });
     await response.text();

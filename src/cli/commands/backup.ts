@@ -61,7 +61,7 @@ async function saveUnlessAwaited(context: Context): Promise<void> {
       if (error instanceof RaftError) return null;
       throw error;
     });
-  if (status?.health?.findings.some(({ code }) => code === "awaits_restore") !== true) {
+  if (status?.health.findings.some(({ code }) => code === "awaits_restore") !== true) {
     return await saveToBucket(context, true);
   }
   const advice = `Run \`raftctl restore --all-groups\`. To keep it as it is, run \`raftctl --group ${connection.group} backup\`.`;

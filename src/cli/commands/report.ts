@@ -48,7 +48,7 @@ export function addReportCommand(program: Command): void {
  * because a message can contain the server's address.
  */
 async function collect(connection: Connection, warnings: string[]): Promise<Record<string, unknown>> {
-  // Servers before 0.5.0 do not list classes.
+  // Not every token may list the classes.
   const listing = connection.administer((admin) => admin.listClasses()).catch(() => undefined);
   const asked = Object.entries(parts).map(async ([name, ask]): Promise<[string, unknown]> => {
     try {

@@ -21,7 +21,7 @@ export interface KeyState {
    * as a change by the application.
    */
   readonly pending?: { readonly side: Side["name"]; readonly version: Version | null };
-  /** The earlier versions that Workers KV may still return after a write. raftctl 0.4.0 ignores this field. */
+  /** The earlier versions that Workers KV may still return after a write. */
   readonly cached?: Cached | undefined;
 }
 

@@ -72,10 +72,7 @@ export async function revokeLease(api: Api, lease: string, options: CallOptions)
   await revokeOnce(api, lease, api.nextKey(), checked(options, callOptions));
 }
 
-/**
- * Revokes a lease. If a `waiter` is given, returns false if that waiter was already gone. Servers before 0.4.0 refuse a
- * request that names a waiter.
- */
+/** Revokes a lease. If a `waiter` is given, returns false if that waiter was already gone. */
 export async function revokeOnce(
   api: Api,
   lease: string,

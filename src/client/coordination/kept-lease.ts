@@ -88,7 +88,7 @@ export async function withLease<Result>(
  *
  * @param lost the code of the error that is thrown if the lease is lost
  */
-export async function keeping<Result>(
+async function keeping<Result>(
   api: Api,
   { ttlMs = defaultTtlMs, signal }: KeepOptions,
   lost: string,
@@ -228,7 +228,7 @@ export class Keeper {
       // Without a response, the clock has decided.
       if (error instanceof RaftError && error.ambiguous) return false;
     }
-    // A store that is full, overloaded or older than 0.4.0 takes only the plain revocation.
+    // A store that is full or overloaded takes only the plain revocation.
     const exists = await this.#exists(waiter, options).catch((error: unknown) => {
       if (isAccessLost(error)) this.#loseIfEarly(error);
     });

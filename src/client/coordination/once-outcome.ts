@@ -15,7 +15,7 @@ type Fields = Record<string, unknown>;
 interface Outcome extends Fields {
   readonly result?: unknown;
   readonly error?: string;
-  /** The paths of the byte arrays, which JSON has turned into objects of numbers. Clients before 0.5.0 ignore it. */
+  /** The paths of the byte arrays, which JSON has turned into objects of numbers. */
   readonly bytes?: readonly (readonly string[])[];
 }
 

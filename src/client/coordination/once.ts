@@ -140,7 +140,7 @@ async function store(
     if (!isRate && !isTransient(error)) {
       const value = failedOutcome(code);
       if ((await tryPut({ value })) === undefined) return value;
-      // A quota may have no space even for the code. It does not count metadata, which clients before 0.5.0 don't read.
+      // A quota may have no space even for the code. It does not count metadata.
       if (code === "quota_exceeded" && (await tryPut({ value: "", metadata: { error: code } })) === undefined) {
         return value;
       }

@@ -91,7 +91,7 @@ async function pageOf<Options extends Paging, Found extends Page>(
   return { ...page, entries: [], cursor: options.cursor ?? null };
 }
 
-/** Released programs use `limit` as the size of a page, so it can't end the loop. */
+/** `limit` is the size of a page, so it can't end the loop. */
 function warnOfPassedLimit(limit: number): void {
   warn(
     `A loop over a list continues past \`limit: ${limit}\`, because \`limit\` is only the size of a page. ` +
@@ -101,7 +101,7 @@ function warnOfPassedLimit(limit: number): void {
 
 /**
  * The latest cursors of reverse lists. A program that passes such a cursor without `reverse` silently gets earlier keys
- * again. The cursor can't record its direction, because earlier releases must accept it, and programs turn back with it
+ * again. The cursor can't record its direction, because 0.9.0 must accept it, and programs turn back with it
  * on purpose. So the client remembers these and warns, which works in development, where one process reads both pages.
  */
 const reverseCursors = new Set<string>();

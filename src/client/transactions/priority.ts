@@ -32,10 +32,7 @@ const maxPauseMs = 3000;
 
 /** The lost conflicts and the priority keys of one call. */
 export class Priority {
-  /**
-   * False once the store has forbidden the priority keys. Before 0.4.0, a token with prefixes had no keys below
-   * `_raft/`.
-   */
+  /** False once the store has forbidden the priority keys to this token. */
   areAllowed = true;
   losses = 0;
   readonly #api: Api;

@@ -101,7 +101,7 @@ function Summary({ state, replace, wake }: SummaryOptions): VNode | null {
   return (
     <section class={quiescent ? "asleep" : "summary"} aria-live="polite">
       <h1>{trouble ?? activityOf(state)}</h1>
-      <Findings findings={health?.findings} replace={replace} />
+      <Findings findings={health.findings} replace={replace} />
       {trouble !== null && <h2>{activityOf(state)}</h2>}
       {quiescent ? (
         <p>
@@ -114,7 +114,7 @@ function Summary({ state, replace, wake }: SummaryOptions): VNode | null {
         </p>
       )}
       <LeaderChange state={state} />
-      {!quiescent && health?.level === "ok" && <p class="notice good">{health.summary}</p>}
+      {!quiescent && health.level === "ok" && <p class="notice good">{health.summary}</p>}
       {quiescent && (
         <Button kind="main" onClick={wake}>
           Wake it
@@ -126,7 +126,7 @@ function Summary({ state, replace, wake }: SummaryOptions): VNode | null {
 
 /** Returns the heading of a group that has a problem, and null for a healthy group. */
 function troubleOf({ health }: GroupState): string | null {
-  if (health === undefined || health.level === "ok") return null;
+  if (health.level === "ok") return null;
   return health.available ? "This group needs attention" : "This group is unavailable";
 }
 

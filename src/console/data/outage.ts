@@ -27,7 +27,7 @@ export function useOutage(session: Session, address: string): boolean {
       if (!(error instanceof RaftError && ["timeout", "unavailable", "no_leader"].includes(error.code))) {
         return "served";
       }
-      return (await session.admin.status()).health?.available === false ? "outage" : "slow";
+      return (await session.admin.status()).health.available ? "slow" : "outage";
     }
   };
   const { value } = useLoaded(probe, address, (found) => (found === "served" ? null : pauseMs));

@@ -69,7 +69,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
           <h1>{state.leader === null ? "No leader" : `${state.leader} leads, term ${state.term}`}</h1>
           {!isTour && <Button onClick={() => setTour(true)}>Show me around</Button>}
         </div>
-        <p class="muted finding">{state.health?.summary}</p>
+        <p class="muted finding">{state.health.summary}</p>
         <Scene state={state} faults={faults} messages={messages} />
         <Legend />
       </section>

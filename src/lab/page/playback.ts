@@ -130,7 +130,7 @@ function fromAddress(stories: readonly Story[]): Shown {
   const first = (): Run => new Run(stories, startOf(stories[0]?.id ?? ""));
   if (location.hash.length <= 1) return { run: first(), notice: "", isFromAddress: true };
   try {
-    const { plan, version } = planOf(stories, location.hash.slice(1));
+    const { plan, version } = planOf(location.hash.slice(1));
     // Actions that lie ahead would otherwise fail only when their time comes.
     void new Run(stories, { ...plan, atMs: plan.actions.at(-1)?.atMs ?? null });
     const notice = `This link was made with release ${version}, and this page is ${packageVersion}, so the run may differ.`;

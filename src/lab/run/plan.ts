@@ -73,7 +73,7 @@ const actionForms = [
 ];
 
 /** Reads a link, and returns the release that has written it too. Throws an `Error` that names what is wrong. */
-export function planOf(stories: readonly Story[], link: string): { readonly plan: Plan; readonly version: string } {
+export function planOf(link: string): { readonly plan: Plan; readonly version: string } {
   const fields = new URLSearchParams(link);
   const actions = (fields.get("do")?.split(".") ?? []).map(actionOf);
   if (actions.length > limits.actions) throw new Error(`it has more than ${limits.actions} actions`);
@@ -85,19 +85,11 @@ export function planOf(stories: readonly Story[], link: string): { readonly plan
     story: fields.get("story") ?? "",
     seed: wholeNumber("seed", fields.get("seed") ?? "1", 2 ** 32),
     isBroken: fields.get("broken") === "1",
-    step: stepOf(stories, fields) - 1,
+    step: wholeNumber("step", fields.get("scene") ?? "1", 1000) - 1,
     atMs: at === null ? null : wholeNumber("time", at, limits.runMs),
     actions,
   };
   return { plan, version: fields.get("v") ?? packageVersion };
-}
-
-/** A link has the number of its step in `scene`. Those of release 0.7.0 have `step`, which counts that release's longer steps. */
-function stepOf(stories: readonly Story[], fields: URLSearchParams): number {
-  const former = fields.get("step");
-  if (former === null) return wholeNumber("step", fields.get("scene") ?? "1", 1000);
-  const step = wholeNumber("step", former, 1000);
-  return stories.find(({ id }) => id === fields.get("story"))?.formerSteps[step - 1] ?? step;
 }
 
 function actionOf(text: string): Action {

@@ -31,8 +31,6 @@ export interface Story {
    * word.
    */
   readonly isLesson: boolean;
-  /** For each step that the story had in release 0.7.0, the number of the step that ends in the same state. */
-  readonly formerSteps: readonly number[];
   readonly steps: readonly Step[];
 }
 
@@ -41,7 +39,6 @@ export function storyOf(fileName: string, text: string): Story {
   const [header, ...paragraphs] = paragraphsOf(text);
   const heading = header?.comments.join("\n") ?? "";
   const rule = /^# Rule: (.*)$/m.exec(heading)?.[1];
-  const formerSteps = /^# Former steps: (.*)$/m.exec(heading)?.[1]?.split(" ").map(Number) ?? [];
   const steps: Step[] = [];
   for (const paragraph of paragraphs) {
     const lines = (mark: string): string[] =>
@@ -58,7 +55,6 @@ export function storyOf(fileName: string, text: string): Story {
     title: titleOf(text).trim(),
     rule: rule === undefined ? null : brokenRuleOf(rule),
     isLesson: /^# Lesson$/m.test(heading),
-    formerSteps,
     steps,
   };
 }

@@ -94,17 +94,6 @@ test("a record without a value, and --keep-existing, spare a key", async () => {
   expect(await store.get("kv/k/21")).toBe("mine");
 });
 
-test("a server of 0.3.0 gets the file in one request", async () => {
-  const store = new Restorer();
-  const error = {
-    code: "invalid_parameter",
-    message: "Unknown parameter part. This path takes prefix.",
-    ambiguous: false,
-  };
-  store.intercept = async (query) => (query.has("part") ? Response.json({ error }, { status: 400 }) : undefined);
-  expect((await store.restore(gzipSync(backup))).said).toMatch(/12 keys created.*verified/);
-});
-
 const sized = (sizes: Record<string, number>): string =>
   JSON.stringify(Object.entries(sizes).map(([key, size]) => ({ key, value: "x".repeat(size) })));
 const large = sized({ a: 1, "img/hero": 2e6, "img/map": 9e6, z: 1 });

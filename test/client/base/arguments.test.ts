@@ -115,7 +115,10 @@ test.each<[string, readonly unknown[], string]>([
   ["watch", [{ prefix: 7 }], "`prefix` must be text or bytes"],
   ["get", [7], "`key` must be text or bytes"],
   ["history", ["a", { revision: 2 }], "Unknown option `revision`"],
-  ["get", ["a", { revision: "old" }], "`revision` must be"],
+  ["get", ["a", { revision: "old" }], "revision must be"],
+  ["deleteMany", [{ start: "z", end: undefined }], "of a deletion has no value"],
+  ["txn", [{ success: [{ delete: { start: undefined, end: "z" } }] }], "of a deletion has no value"],
+  ["txn", [{ success: [{ increment: { key: "a", by: null } }] }], "`by` must be a number"],
   ["put", ["a", "1", { ifRevision: "new" }], "`ifRevision` must be"],
   ["put", ["a", "1", { nx: true }], "Unknown option `nx`. Use contentType, metadata,"],
   ["delete", ["a", { nx: true }], "Unknown option `nx`. Use previous, ifRevision, ifAbsent, ifPresent,"],
@@ -182,9 +185,9 @@ test.each<[string, () => unknown, string?]>([
   ["any mode of the cache", () => looseOf({ cache: "no-cache" }).get("a")],
   ["a wait as text", () => loose["withLock"]?.("text", work, { waitMs: "5000" })],
   ["the group null", () => looseOf({ group: null }).get("a"), 'The group is "null"'],
-  ["an open bound", () => loose["deleteMany"]?.({ start: "z", end: undefined }), "no bound"],
+  ["an open bound", () => loose["deleteMany"]?.({ start: "z" })],
   ["a map in a field", () => raft.putJson("a", { cache: new Map() }), "as {}"],
-])("a program of an earlier release can pass %s", async (_, call, warning) => {
+])("a program can pass %s", async (_, call, warning) => {
   const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
   await call();
   await call();

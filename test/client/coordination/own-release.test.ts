@@ -34,7 +34,7 @@ const losingFirstResponse: Fetch = async (input, init) => {
 describe.each<[string, Fetch]>([
   ["at once", fetch],
   ["in a retry", losingFirstResponse],
-  ["at a server that does not know the check", (input, init) => fetch(input.replace(/([?&])key=/, "$1new="), init)],
+  ["at a server that refuses the check", (input, init) => fetch(input.replace(/([?&])key=/, "$1new="), init)],
 ])("a release %s", (_, send) => {
   const [client, name] = [connect({ fetch: send }), "a+b/ü %"];
 

@@ -85,13 +85,6 @@ test("the requests grow again after the large values", async () => {
   expect(requests).toBeLessThan(25);
 });
 
-test("a server before 0.8.0, which refuses the parameter `revision`, still returns entries with the same fields", async () => {
-  const earlier: Fetch = (input, init) => fetch(input.replace(/(\/get\?.*)revision=/, "$1unknown="), init);
-  const entries = await connect("http://localhost:8787", { fetch: earlier }).getMany(many("empty", 150));
-  const { updatedAt: _, ...undated } = alone.get("empty")!;
-  expect(entries).toEqual(many("", 150).map(() => undated));
-});
-
 test("an invalid option of a read is refused", async () => {
   await expect(raft.getMany(["empty"], { consistency: "some" as never })).rejects.toThrow("consistency");
 });

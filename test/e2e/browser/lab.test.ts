@@ -180,7 +180,7 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
   });
 
   test("replays a run from its address, after actions and free play", async () => {
-    const page = await open(`${address}#story=election&step=10`);
+    const page = await open(`${address}#story=election&scene=11`);
     await press(page, "Delay");
     await press(page, "Drop");
     for (const name of ["Write", "Read", "Add a member", "Cut S1 from S2", "Heal all links"]) await press(page, name);
@@ -210,7 +210,7 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
   });
 
   test("can be used by keyboard alone, and keeps the focus when a message goes", async () => {
-    const page = await open(`${address}#story=election&step=9`);
+    const page = await open(`${address}#story=election&scene=10`);
     const focused = () => page.evaluate<string>("document.activeElement.textContent");
     const use = async (name: string): Promise<void> => {
       for (let count = 0; count < 80 && (await focused()) !== name; count += 1) await page.keyboard.press("Tab");
@@ -227,7 +227,7 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
 
   test.each(["light", "dark"] as const)("fits 400 pixels and passes axe in the %s theme", async (colorScheme) => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-    for (const link of ["story=lesson", "story=figure-7&step=4", "story=figure-8-d&step=10&broken=1"]) {
+    for (const link of ["story=lesson", "story=figure-7&scene=9", "story=figure-8-d&scene=27&broken=1"]) {
       const page = await open(`${address}#${link}`, { colorScheme, viewport: { width: 400, height: 800 } });
       expect(await page.evaluate("document.documentElement.scrollWidth")).toBeLessThanOrEqual(400);
       await page.evaluate(axe);

@@ -69,10 +69,10 @@ test("the application keeps its routes and assets", async () => {
   expect([await textAt("/api/hello"), await textAt("/stores")]).toEqual(["Hello", "The shop"]);
 });
 
-test("the assets keep the paths below /live/, but for the exact control requests", async () => {
-  for (const name of ["cron", "network", "leader/x", "store/x"]) expect(await textAt(`/live/${name}`)).toBe("The shop");
-  expect(await textAt("/live/cron", { method: "POST" })).toMatch(/has run|no handler scheduled/);
-  expect(await textAt("/live/regions/mars", { method: "POST" })).toContain("No node is in mars");
+test("the assets keep their paths beside the cluster's routes", async () => {
+  expect(await textAt("/live/network")).toBe("The shop");
+  expect(await textAt("/_durable-raft/cron", { method: "POST" })).toMatch(/has run|no handler scheduled/);
+  expect(await textAt("/_durable-raft/regions/mars", { method: "POST" })).toContain("No node is in mars");
 });
 
 test("the client of a test finds the store, and watches it", async () => {

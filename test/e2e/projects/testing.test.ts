@@ -37,7 +37,7 @@ const count = async (): Promise<unknown> => await (await cluster.fetch("/count")
 test("serves from nodes in the jurisdiction, with the project's token, and creates no group by use", async () => {
   await cluster.connect().put("key", "value");
   expect((await fetch(`${cluster.url}/v1/kv/key`)).status).toBe(401);
-  expect((await fetch(`${cluster.url}/live/cron`, { method: "POST" })).status).toBe(401);
+  expect((await fetch(`${cluster.url}/_durable-raft/cron`, { method: "POST" })).status).toBe(401);
   await expect(cluster.connect({ group: "mistyped" }).getText("key")).rejects.toMatchObject({
     code: "group_not_found",
   });
@@ -48,8 +48,8 @@ test("runs the cron trigger to its end", async () => {
   expect(await (await cluster.fetch("/v1/backups")).json()).toMatchObject({ backups: [{}] });
 });
 
-test("a Worker with the store at its root still has all routes of the cluster below /live/", async () => {
-  expect(await (await cluster.fetch("/live/leader/default")).json()).toEqual(await cluster.leader());
+test("a Worker with the store at its root still has all routes of the cluster", async () => {
+  expect(await (await cluster.fetch("/_durable-raft/leader/default")).json()).toEqual(await cluster.leader());
 });
 
 test("stops the leader of the store, and another node leads", async () => {
@@ -150,7 +150,7 @@ test("a client outlasts a restart when the store is in another Worker", async ()
   expect(await client.getText("key")).toBe("value");
 });
 
-test("beside a catch-all route, the exact control requests below /live/ reach the cluster, and all others the application", async () => {
+test("beside a catch-all route, the requests below /_durable-raft/ reach the cluster, and all others the application", async () => {
   const [config, main] = [join(folder, "live.toml"), join(folder, "live.js")];
   const earlier = join(projectPath, "test/support/project-worker.ts");
   writeFileSync(config, settings.replace(earlier, main));
@@ -158,25 +158,17 @@ test("beside a catch-all route, the exact control requests below /live/ reach th
     main,
     `export * from ${JSON.stringify(earlier)};
     export default {
-      fetch: async (request) => new Response("own " + (await request.text()), { status: request.url.endsWith("?missing") ? 404 : 200 }),
+      fetch: () => new Response("own"),
       scheduled() {},
     };`,
   );
   await using own = await startCluster({ config });
   const send = async (line: string): Promise<string> => {
     const [method = "", path, body = null] = line.split(" ");
-    return await (await own.fetch(`/live/${path}`, { method, body })).text();
+    return await (await own.fetch(`/_durable-raft/${path}`, { method, body })).text();
   };
-  const pages = ["cron", "leader", "leader/ada", "messages/lobby", "mount?own", "store", "store/shoes", "scores"];
-  for (const path of [...pages, "store/v1/products", "store/v1/kv/a?own"]) {
-    expect({ path, text: await send(`GET ${path}`) }).toEqual({ path, text: "own " });
-  }
-  for (const path of ["cron?own", "cron/daily", "nodes/a", "nodes/a/b", "regions/weur", "store/v1/orders"]) {
-    expect({ path, text: await send(`POST ${path} body`) }).toEqual({ path, text: "own body" });
-  }
-  for (const path of ["cron", "cron?cron=*", "cron?missing"]) {
-    expect({ path, text: await send(`POST ${path}`) }).toEqual({ path, text: "The cron trigger has run.\n" });
-  }
+  expect(await (await own.fetch("/live/cron", { method: "POST" })).text()).toBe("own");
+  expect(await send("POST cron")).toBe("The cron trigger has run.\n");
   expect(await send("POST regions/mars")).toContain("No node is in mars");
 
   expect(await send("GET store/v1/kv/a?missing")).toContain("Unknown parameter missing");

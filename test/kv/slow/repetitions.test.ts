@@ -278,22 +278,6 @@ test("a receipt of a revoked token still stops a repetition after a compaction",
   expect(await pay(successor, key, counter, "second")).toBe(reused);
 });
 
-test("a client of 0.6.0 gets the result with a widened token, and an error with another wider one", async () => {
-  const [token, key] = [await create([a, b]), fresh()];
-  await pay(clientOf(token.token, "0.6.0", "today"), key, a, "first");
-  const repeat = (secret: string) => pay(clientOf(secret, "0.6.0", "today"), key, a, "second");
-  expect(await repeat(await changes.edited(token, [a, b, c]))).toBe("first");
-  expect(await repeat((await create([a, b, c])).token)).toBe("result_forgotten");
-});
-
-test.each([[[a]], [[a, b]]])("a Worker of 0.6.0 finds today's receipt of a token with %j", async (prefixes) => {
-  const [{ token }, key] = [await create(prefixes), fresh()];
-  await pay(clientOf(token), key, a, "first");
-  for (const client of ["0.6.0", "today"] as const) {
-    expect(await pay(clientOf(token, client, "0.6.0"), key, a, "second")).toBe("first");
-  }
-});
-
 test.each(Object.entries(changes))(
   "update and once return their first results after the token was %s",
   async (_, change) => {

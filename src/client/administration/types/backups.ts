@@ -15,11 +15,10 @@ export interface Backup {
   readonly until: string;
   /** The revision of that change. */
   readonly until_revision: number;
-  // Missing before 0.8.0.
   /**
    * The revision of the backup's last write. Revisions that are known to come from an expiry do not count as writes.
    */
-  readonly written_revision?: number;
+  readonly written_revision: number;
   // Null if 0.2.0 made the backup.
   /** The number of keys after its last change, or null if the backup does not record it. */
   readonly until_keys: number | null;
@@ -125,7 +124,7 @@ export interface ImportResult {
   readonly remembered?: boolean;
   /**
    * False if the target's fencing tokens may be lower than the source's. That happens if the token is not an admin's,
-   * the bucket is unavailable, or the nodes need an upgrade. Fix the cause, and repeat the call.
+   * or the bucket is unavailable. Fix the cause, and repeat the call.
    */
   readonly revision_raised?: boolean;
   /** Whether another deployment has made the backup. */

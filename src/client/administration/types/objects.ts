@@ -8,12 +8,11 @@ export interface ObjectClasses {
   readonly has_store: boolean;
   /** Without the bucket `RAFT_BACKUPS`, objects are neither listed nor backed up. */
   readonly has_bucket: boolean;
-  // This field, `other_bindings` and a class's `left_behind` are missing before 0.6.0.
   /** What `RAFT_MAINTENANCE` has closed. */
-  readonly maintenance?: "store" | "all" | null;
+  readonly maintenance: "store" | "all" | null;
   readonly classes: readonly ObjectClass[];
   /** The Durable Object bindings without a backup plan or registered objects, such as those of plain classes. */
-  readonly other_bindings?: readonly string[];
+  readonly other_bindings: readonly string[];
 }
 
 export interface ObjectClass {
@@ -30,7 +29,7 @@ export interface ObjectClass {
     readonly failures: readonly (ObjectIdentity & { readonly reason: string })[];
   } | null;
   /** The objects whose newest data is in an earlier deployment, with the first 100 of them. */
-  readonly left_behind?: {
+  readonly left_behind: {
     readonly count: number;
     readonly objects: readonly (ObjectIdentity & {
       /**
