@@ -9,7 +9,7 @@
  * with which it was created, because it never moves.
  */
 
-import { epochOf } from "../protocol/membership.ts";
+import { epochOf, type StartRequest } from "../protocol/membership.ts";
 import { type Configuration, isJoint, members } from "../raft/configuration.ts";
 import { literal } from "../sql/table-shape.ts";
 import type { Tables } from "./membership/bootstrap.ts";
@@ -89,16 +89,31 @@ export class NodeTables {
     );
   }
 
-  /** Deletes everything, the alarm included, except the hint: the object stays where it is. The node must have stopped. */
+  /** Deletes everything, the alarm included, except the hint and a decided start: the object stays where it is. The node must have stopped. */
   clear(): Promise<void> {
-    const hint = this.firstHint();
+    const [hint, start] = [this.firstHint(), this.decidedStart()];
     this.tables = null;
     this.deleted = { epoch: null };
     // No other event reaches this object until `deleteAll` has finished, because the platform's input gate is closed
     // while storage operations run.
     const deleted = this.storage.deleteAll();
     if (hint !== undefined) this.keepFirstHint(hint);
+    if (start !== undefined) this.decideStart(start);
     return deleted;
+  }
+
+  /** Returns the first `startMs` that was proposed for this epoch. The decision outlasts a late call of the deletion. */
+  decideStart({ epoch, startMs }: StartRequest): number {
+    const decided = this.decidedStart();
+    if (decided !== undefined && decided.epoch >= epoch) return decided.startMs;
+    this.storage.sql.exec("DROP VIEW IF EXISTS raft_start");
+    this.storage.sql.exec(`CREATE VIEW raft_start AS SELECT ${literal(JSON.stringify({ epoch, startMs }))} AS start`);
+    return startMs;
+  }
+
+  private decidedStart(): StartRequest | undefined {
+    const text = this.readView("raft_start", "start");
+    return typeof text === "string" ? (JSON.parse(text) as StartRequest) : undefined;
   }
 
   /**
@@ -107,10 +122,11 @@ export class NodeTables {
    */
   erase(epoch: number): Promise<void> {
     const last = this.existing() !== null && this.epoch() === epoch ? this.describeMembers() : null;
+    const index = this.existing() === null ? this.deletedIndex() : this.appliedIndex();
     const cleared = this.clear();
     // The platform commits both together, because no other event comes between them. The statement of a view takes no parameters.
     const columns = `${Math.trunc(epoch)} AS deleted_epoch, ${last === null ? "NULL" : literal(last)} AS last_members`;
-    this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${columns}`);
+    this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${columns}, ${index ?? "NULL"} AS last_index`);
     this.deleted = { epoch };
     return cleared;
   }
@@ -121,6 +137,15 @@ export class NodeTables {
    */
   lastMembers(): string | null {
     return (this.readView("raft_state", "last_members") ?? null) as string | null;
+  }
+
+  /** The last index that the deleted node had applied. The next group of its name continues above it. */
+  deletedIndex(): number | undefined {
+    return (this.readView("raft_state", "last_index") ?? undefined) as number | undefined;
+  }
+
+  private appliedIndex(): number | undefined {
+    return this.storage.sql.exec<{ n: number }>("SELECT applied_index AS n FROM raft_state").toArray()[0]?.n;
   }
 
   /** Reads the row directly, because a node that can't start must be deleted too. */

@@ -15,6 +15,8 @@ export const transferPath = { export: "/export-state", import: "/import-state" }
 export interface ExportDescription {
   /** Exports with the same id have the same pages. */
   readonly id: string;
+  /** The index of the last entry that the state includes. Missing in an export of 0.9.0. */
+  readonly index?: number;
   /** The newest rules of a command that the state includes. */
   readonly rules: number;
   /** The cluster time of the state. */

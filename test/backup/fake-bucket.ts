@@ -56,8 +56,8 @@ export class FakeBucket {
     this.before = before;
     const binding = {
       head: (key: string) => this.call("head", key, () => this.describe(key)),
-      get: (key: string) =>
-        this.call("get", key, () => (this.objects.has(key) ? new Response(this.objects.get(key)!.bytes) : null)),
+      get: (key: string, options?: { readonly range?: { readonly offset: number } }) =>
+        this.call("get", key, () => this.get(key, options?.range?.offset)),
       put: (key: string, value: Uint8Array | string | null, options: R2PutOptions = {}) =>
         this.call("put", key, () => this.put(key, value ?? "", options)),
       list: (options: R2ListOptions = {}) => this.call("list", options.prefix ?? "", () => this.list(options)),
@@ -99,6 +99,12 @@ export class FakeBucket {
     if (failure === undefined) return work();
     if (failure.when === "after") work();
     throw new Error(`${method}: ${failure.message}`);
+  }
+
+  private get(key: string, offset = 0): Response | null {
+    const found = this.objects.get(key);
+    if (found === undefined) return null;
+    return Object.assign(new Response(found.bytes.subarray(offset)), { etag: found.etag, size: found.bytes.length });
   }
 
   private describe(key: string): object | null {

@@ -3,6 +3,8 @@
 import { concatenate } from "../../bytes/records.ts";
 import { bucketAttempts, isLocked, retryBucket } from "../base/bucket.ts";
 
+type Reader = ReadableStreamDefaultReader<Uint8Array>;
+
 /** All parts but the last must have one size of at least 5 MiB, and there can be 10,000 (R2 docs, 2026-12). */
 const partBytes = 5 * 1024 * 1024;
 
@@ -37,11 +39,38 @@ export async function putStream(
   }
 }
 
+/** A download that breaks continues where it has stopped. */
 export async function getStream(bucket: R2Bucket, key: string): Promise<ReadableStream<Uint8Array>> {
   requireBucket(bucket, key);
   const found = await retryBucket(() => bucket.get(key));
   if (found === null) throw new Error(`The bucket has no export with the key ${JSON.stringify(key)}.`);
-  return found.body as ReadableStream<Uint8Array>;
+  const { etag, size } = found;
+  let reader: Reader | null = (found.body as ReadableStream<Uint8Array>).getReader();
+  let offset = 0;
+  const reopen = async (): Promise<Reader> => {
+    const rest = await bucket.get(key, { range: { offset } });
+    if (rest?.etag === etag) return (rest.body as ReadableStream<Uint8Array>).getReader();
+    await rest?.body.cancel();
+    throw new Error(`The export with the key ${JSON.stringify(key)} was replaced or deleted during its download.`);
+  };
+  const read = async (): Promise<Uint8Array | undefined> => {
+    // R2 refuses an empty range.
+    if (reader === null && offset === size) return undefined;
+    reader ??= await reopen();
+    try {
+      return (await reader.read()).value;
+    } catch (error) {
+      reader = null;
+      throw error;
+    }
+  };
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const chunk = await retryBucket(read, bucketAttempts.large);
+    if (chunk === undefined) return controller.close();
+    offset += chunk.length;
+    controller.enqueue(chunk);
+  };
+  return new ReadableStream({ pull, cancel: () => reader?.cancel() }, { highWaterMark: 0 });
 }
 
 function requireBucket(bucket: unknown, key: unknown): void {

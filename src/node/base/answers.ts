@@ -17,6 +17,7 @@ import {
   type Refusal,
   refusalStatus,
 } from "../../protocol/calls.ts";
+import type { DeletedRefusal } from "../../protocol/membership.ts";
 import type { ResponseParts } from "../../protocol/short-body.ts";
 import { isolate } from "../../support/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
@@ -66,9 +67,10 @@ export function refuse(refusal: Refusal | (FrameRefusal & { ambiguous: false }),
 }
 
 /** Refuses a call to a group that was deleted up to this epoch. */
-export function refuseDeleted({ group, node }: NodeName, epoch: number): Response {
+export function refuseDeleted({ group, node }: NodeName, epoch: number, lastIndex?: number): Response {
   const message = `the group ${group} was deleted`;
-  return refuse({ code: "deleted", message, ambiguous: false, epoch }, nodeless(node));
+  const refusal: DeletedRefusal = { code: "deleted", message, ambiguous: false, epoch, lastIndex };
+  return refuse(refusal, nodeless(node));
 }
 
 /** Refuses a call that does not follow this protocol. */

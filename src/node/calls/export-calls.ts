@@ -15,7 +15,7 @@ import type { MemberSpecification } from "../../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import { decodeImport, type ExportDescription, type ImportRequest } from "../../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../../protocol/membership.ts";
-import { members } from "../../raft/configuration.ts";
+import { isJoint, members } from "../../raft/configuration.ts";
 import { answer, answerJson, badRequest, refuse } from "../base/answers.ts";
 import { messageOf, refusal, type Refused } from "../base/refusals.ts";
 import type { Task } from "../turn/scheduler.ts";
@@ -39,6 +39,7 @@ const exportEnded = refusal(
   "its node has restarted, or has needed the snapshot for a peer, another export, a change of the tables or its space",
 );
 const importEnded = refusal("superseded", "the node has restarted, or another restore has begun");
+const membersChange = refusal("timeout", "the members of the group are changing");
 const unconfirmed = refusal(
   "not_confirmed",
   `This group has state, which a restore replaces. Confirm the loss with { confirm: "${recoveryConfirmation}" }.`,
@@ -88,8 +89,10 @@ export class ExportCalls {
     let refused: Refused | null = null;
     if (request.step === "stage") refused = this.stage(request, page, node, snapshots);
     else if (request.step === "install") refused = this.install(request, node, snapshots);
-    else if (node.membership.members.length > 1) this.saveReturning(undefined);
-    if (request.step === "stage" && snapshots.staging()?.complete === true) this.saveReturning(returning);
+    // Another restore may have staged its export since, and still needs the list.
+    const isStaged = snapshots.staging()?.complete === true;
+    if (request.step === "stage" && refused === null && isStaged) this.saveReturning(returning);
+    if (request.step === "end" && !isStaged && node.membership.members.length > 1) this.saveReturning(undefined);
     this.expire(node.nowMs());
     const by = (this.lifecycle.resume()?.node ?? node).answeredBy();
     return refused === null ? answerJson(returning, by) : refuse(refused, by);
@@ -145,7 +148,8 @@ export class ExportCalls {
     }
     // The cut can advance only after its first page has been read.
     driver.snapshots.sender.readExport(id, 0, nowMs);
-    const described: ExportDescription = { id, rules: log.committedRules, timeMs: log.timeMs(log.appliedIndex) };
+    const index = log.appliedIndex;
+    const described: ExportDescription = { id, index, rules: log.committedRules, timeMs: log.timeMs(index) };
     this.expire(nowMs);
     return answerJson(described, node.answeredBy());
   }
@@ -155,6 +159,8 @@ export class ExportCalls {
     const { described, sequence } = request;
     const { raft, snapshots, isActive } = node.driver;
     if (!isActive) return importEnded;
+    // A joint configuration may belong to another restore, which has already removed the learners.
+    if (isJoint(raft.configuration)) return membersChange;
     const refused = sequence === 0 ? this.restoreRefusal(request, node) : null;
     if (refused !== null) return refused;
     // The receiver drops a snapshot that is behind its log. No entry reaches this index, so that never happens to these
@@ -186,6 +192,10 @@ export class ExportCalls {
     const { described, groupId, untold } = request;
     const { made } = lifecycle.tables.open().membership.recovery();
     if (made?.formerId === groupId && made.restored?.exportId === described.id) return null;
+    if (this.isUnfinished(described.id)) {
+      node.driver.snapshots.receiver.discard();
+      return null;
+    }
     const [staged, now] = [snapshots.staging(), positionOf(node)];
     const isAlone = members(now.configuration).join() === now.identity.node && now.identity.groupId === groupId;
     if (staged?.cutId !== described.id || !staged.complete || !isAlone) return importEnded;
@@ -199,7 +209,9 @@ export class ExportCalls {
     }
     // The commands of the log belong to the replaced state, and no stored time may lie in the future.
     const timeMs = Math.max(now.timeMs, described.timeMs);
-    const position = { ...now, appliedIndex: now.lastIndex, timeMs, exportId: described.id };
+    // The state may hold indexes of the group that was exported.
+    const lastIndex = Math.max(now.lastIndex, described.index ?? 0);
+    const position = { ...now, lastIndex, appliedIndex: lastIndex, timeMs, exportId: described.id };
     node.recovered(lifecycle.rewrite(() => recover(lifecycle.openSurvivor(), position, untold)));
     lifecycle.resume()?.node.driver.replica.keepRules(described.rules);
     return null;
@@ -216,7 +228,16 @@ export class ExportCalls {
     if (Math.max(commonRules, log.committedRules) < node.rules) {
       return refusal("timeout", `a deploy has not yet brought the rules ${node.rules} to every node`);
     }
-    return isConfirmed || !this.hasState(described.id, node) ? null : unconfirmed;
+    return isConfirmed || this.isUnfinished(described.id) || !this.hasState(described.id, node) ? null : unconfirmed;
+  }
+
+  /**
+   * Whether this export is installed, and the other members have not come back since. The group may have acknowledged
+   * writes meanwhile, so a repetition of that restore only brings the members back.
+   */
+  private isUnfinished(exportId: string): boolean {
+    const { restored } = this.lifecycle.tables.open().membership.recovery().made ?? {};
+    return restored?.exportId === exportId && restored.awaitsMembers === true;
   }
 
   /** False only if the log shows that no command has followed the group's creation, or an earlier restore of the same export. */

@@ -10,14 +10,14 @@ import { fieldsIn } from "../../protocol/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
 import { messageOf } from "../base/refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
-import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
+import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import { type EntryId, isAmong } from "../base/skips.ts";
 import { commandOf } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
-import { encodeAttributes, groupAttributesWith } from "../storage/attributes.ts";
+import { encodeAttributes, groupAttributesWith, settingsOf } from "../storage/attributes.ts";
 import { recoveredGroupId } from "../storage/identity.ts";
 import type { MembershipStorage, StoredRecovery } from "./membership-storage.ts";
 
@@ -78,10 +78,14 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   const { node, storageId } = identity;
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
   const answer = { node, groupId, lastIndex, newlyCommitted: lastIndex - appliedIndex };
+  // Clients hold log indexes, and session ids contain them. So the new log must not reuse the index of a lost entry, or
+  // an index of a group that was recovered earlier from another survivor.
+  const present = now.systemMs * numbersPerMs;
+  const index = present > lastIndex ? present : lastIndex + skippedIndexes;
   machine.recovering?.();
   const last = applyUncommitted(survivor, appliedIndex, lastIndex);
   try {
-    machine.recovered?.();
+    machine.recovered?.(index);
   } catch (error) {
     // If the storage is full, the last applied command has taken the remaining space. It is reported as the failed
     // entry, so that an operator can skip it.
@@ -101,10 +105,6 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
     [node]: encodeAttributes({ storageId, ...(locationHint !== undefined && { locationHint }) }),
   };
   const configuration = { ...simpleConfiguration([node]), attributes };
-  // Clients hold log indexes, and session ids contain them. So the new log must not reuse the index of a lost entry, or
-  // an index of a group that was recovered earlier from another survivor.
-  const present = now.systemMs * numbersPerMs;
-  const index = present > lastIndex ? present : lastIndex + skippedIndexes;
   storage.restore({ index, term, timeMs, configuration });
   storage.saveHardState({ term, vote: null });
   storage.saveGroupId(groupId);
@@ -114,9 +114,22 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   const former = [...members(now.configuration), ...recorded].filter((id) => id !== node);
   const untold = [...new Set([...former, ...membership.recovery().untold])];
   const returning = isRestore ? membership.recovery().returning : undefined;
-  const restored = now.exportId !== undefined && { restored: { exportId: now.exportId, index } };
+  const awaitsMembers = (returning?.length ?? 0) > 1;
+  const restored = now.exportId !== undefined && { restored: { exportId: now.exportId, index, awaitsMembers } };
   membership.saveRecovery({ made: { formerId: identity.groupId, answer, ...restored }, untold, returning });
   return answer;
+}
+
+/** Called with each configuration. Ends a restore once its node has peers again, and none waits for its vote. */
+export function noteReturnedMembers(membership: MembershipStorage, configuration: Configuration): void {
+  const isSettled =
+    members(configuration).length > 1 && configuration.promoting.length === 0 && !isJoint(configuration);
+  if (!isSettled || settingsOf(configuration).marks?.restoredMs === undefined) return;
+  const recovery = membership.recovery();
+  const { made } = recovery;
+  if (made?.restored?.awaitsMembers !== true) return;
+  const restored = { ...made.restored, awaitsMembers: false };
+  membership.saveRecovery({ ...recovery, made: { ...made, restored }, returning: undefined });
 }
 
 /**

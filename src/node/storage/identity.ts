@@ -11,7 +11,7 @@
  */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { epochOf, type Founding, numbersPerMs } from "../../protocol/membership.ts";
+import { epochOf, type Founding, numbersPerMs, startDigits, startMsOf } from "../../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
 import type { Identity, NodeName } from "./storage.ts";
 
@@ -38,8 +38,7 @@ export function foundedGroupId(group: string, epoch: number, founding: Founding)
 
 /** Returns the founding of a group. Null for the first group of a name, and for a recovered one. */
 export function foundingOf({ group, groupId: id }: Identity, { voters, learners }: Configuration): Founding | null {
-  const startMs = Number.parseInt(id.slice(0, startDigits), 16);
-  const founding = { generation: generationOf(id), startMs, voters, learners };
+  const founding = { generation: generationOf(id), startMs: startMsOf(id), voters, learners };
   return foundedGroupId(group, epochOf(id), founding) === id ? founding : null;
 }
 
@@ -47,12 +46,6 @@ export function foundingOf({ group, groupId: id }: Identity, { voters, learners 
 export function startIndexOf({ startMs }: Founding): number {
   return startMs * numbersPerMs;
 }
-
-/**
- * How many hexadecimal digits at the start of a founded group's id hold its `startMs`. They suffice until the year
- * 2527.
- */
-const startDigits = 11;
 
 /**
  * Returns the identity of a recovered group. Its generation is the time of the recovery, in seconds since 1970, and

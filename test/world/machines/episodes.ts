@@ -1,4 +1,4 @@
-/** What can happen to a group in the oracle's stories. A `check` follows each episode. */
+/** The episodes of the oracle's stories, each of which is followed by a `check`. */
 
 import { expect } from "vitest";
 import { concatenate } from "../../../src/bytes/records.ts";
@@ -82,7 +82,7 @@ async function interruptRestore(oracle: Oracle, fault: Rule, isRepeated: boolean
   await write(oracle);
   scene.heal();
   const [, nodes] = /setNodes\((\[.*\])\)/.exec(message) ?? [];
-  if (isRepeated || message.includes("Repeat the restore. Until")) {
+  if (isRepeated || message.includes("Repeat the restore")) {
     await oracle.admin((admin) => admin.restore(backup.file, confirmed));
   } else if (nodes !== undefined) await oracle.admin((admin) => admin.setNodes(JSON.parse(nodes)));
 }

@@ -24,10 +24,6 @@ const pending: readonly (TraitName | EpisodeName)[] = [
   "rows that are not read",
   "days of time",
   "a full group",
-  "a restore whose other nodes are cut off",
-  "a restore whose last step arrives late",
-  "deletions, and two creations at once",
-  "two restores at once",
 ];
 
 const allTraits = (Object.keys(traits) as TraitName[]).filter((name) => !pending.includes(name));

@@ -225,8 +225,8 @@ export function readAnswer(status: number, headers: Headers, body: Uint8Array): 
   if (typeof refusal?.code !== "string") return unreachable;
   // A refusal may have taken effect unless it says otherwise.
   const { code, message = "", ambiguous = true, members = [] } = refusal;
-  const { epoch } = refusal as Partial<DeletedRefusal>;
-  const deleted = code === "deleted" && typeof epoch === "number" && { epoch };
+  const { epoch, lastIndex } = refusal as Partial<DeletedRefusal>;
+  const deleted = code === "deleted" && typeof epoch === "number" && { epoch, lastIndex };
   return { kind: "refusal", refusal: { code, message, ambiguous, members, ...deleted }, position };
 }
 

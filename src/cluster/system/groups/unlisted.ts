@@ -9,7 +9,15 @@
  */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../../protocol/calls.ts";
-import { type DeletedRefusal, epochOf, memberRecord } from "../../../protocol/membership.ts";
+import { parseJson } from "../../../protocol/json.ts";
+import {
+  type DeletedRefusal,
+  epochOf,
+  memberRecord,
+  startMsAfter,
+  startMsOf,
+  type StartRequest,
+} from "../../../protocol/membership.ts";
 import { readStatus } from "../../../protocol/read-status.ts";
 import type { Target } from "../../access/target.ts";
 import { ApiError } from "../../base/errors.ts";
@@ -28,7 +36,8 @@ const silenceMs = 5000;
 export async function eraseUnlisted(cluster: ClusterClient, target: Target): Promise<void> {
   const found = await findNodes(cluster, target);
   const nodes = found.nodes.filter((id) => id !== memberRecord.node);
-  const { statuses, deletedEpochs, silent } = await survey(cluster, target, nodes);
+  const { statuses, deletions, silent } = await survey(cluster, target, nodes);
+  const deletedEpochs = deletions.map(({ epoch }) => epoch);
   if (deletedEpochs.length === 0 && silent.length > 0 && (silent.length > 1 || !hasOthers(found.voters, silent))) {
     const message = `Nothing was erased: ${silent.join(", ")} did not respond, and could keep serving this object. Call delete() again later. restore() needs no deletion.`;
     throw new ApiError("node_unreachable", message, { ambiguous: false });
@@ -79,14 +88,12 @@ async function survey(
   cluster: ClusterClient,
   target: Target,
   ids: readonly string[],
-): Promise<{ readonly statuses: NodeStatus[]; readonly deletedEpochs: number[]; readonly silent: string[] }> {
+): Promise<{ readonly statuses: NodeStatus[]; readonly deletions: DeletedRefusal[]; readonly silent: string[] }> {
   const attempts = await Promise.all(ids.map((id) => cluster.askNode(briefly(target), id, internalPath.status, {})));
   return {
     statuses: attempts.flatMap((attempt) => (attempt.kind === "answer" ? (readStatus(attempt.body) ?? []) : [])),
-    deletedEpochs: attempts.flatMap((attempt) =>
-      attempt.kind === "refusal" && attempt.refusal.code === "deleted"
-        ? [(attempt.refusal as DeletedRefusal).epoch]
-        : [],
+    deletions: attempts.flatMap((attempt) =>
+      attempt.kind === "refusal" && attempt.refusal.code === "deleted" ? [attempt.refusal as DeletedRefusal] : [],
     ),
     silent: ids.filter((_, at) => {
       const attempt = attempts[at];
@@ -99,40 +106,59 @@ function briefly(target: Target): Target {
   return { ...target, timeoutMs: Math.min(target.timeoutMs, silenceMs) };
 }
 
-/**
- * Continues the last deletion until no majority of the deleted group is left, and returns the epoch of that deletion.
- * Returns null if the group was not deleted.
- */
-async function settleDeletion(cluster: ClusterClient, target: Target): Promise<number | null> {
+/** The group that takes the place of a deleted one. */
+interface Successor {
+  readonly epoch: number;
+  readonly startMs: number;
+}
+
+/** Continues the last deletion until no majority of the deleted group is left. Returns null if the group was not deleted. */
+async function settleDeletion(cluster: ClusterClient, target: Target): Promise<Successor | null> {
   const founders = target.members.map(({ id }) => id);
   const recorded = await readRecord(cluster, briefly(target));
   const nodes = [...new Set([...founders, ...(recorded ?? [])])];
-  const { statuses, deletedEpochs } = await survey(cluster, target, nodes);
-  if (deletedEpochs.length === 0) return null;
-  const epoch = Math.max(...deletedEpochs);
-  const living = Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId)));
-  // A new group of this name already runs. Its creation is repeated only while it may have no leader yet.
-  if (living > epoch) return living === epoch + 1 && !statuses.some(({ role }) => role === "leader") ? epoch : null;
+  const { statuses, deletions } = await survey(cluster, target, nodes);
+  if (deletions.length === 0) return null;
+  const epoch = Math.max(...deletions.map((deletion) => deletion.epoch));
+  const living = statuses.filter(({ groupId }) => epochOf(groupId) > epoch);
+  if (living[0] !== undefined) {
+    // A new group of this name already runs. Its creation is repeated only while it may have no leader yet.
+    const isBeginning = living.every(({ generation, role }) => generation === epoch + 1 && role !== "leader");
+    return isBeginning ? { epoch: epoch + 1, startMs: startMsOf(living[0].groupId) } : null;
+  }
   const missed = await eraseNodes(cluster, briefly(target), nodes, epoch);
-  if (recorded !== null && missed.length <= 1) return epoch;
-  const silent = recorded === null ? "The record of its nodes" : missed.join(", ");
+  const isSettled = recorded !== null && missed.length <= 1;
+  const indexes = [...deletions, ...statuses.map(({ log }) => log)].map(({ lastIndex = 0 }) => lastIndex);
+  const proposed = { epoch: epoch + 1, startMs: startMsAfter(Math.max(...indexes), Date.now()) };
+  const startMs = isSettled ? await decideStart(cluster, target, proposed) : null;
+  if (startMs !== null) return { ...proposed, startMs };
+  const silent = recorded === null || isSettled ? "The record of its nodes" : missed.join(", ");
   const message = `${silent} did not respond, so the deleted object could keep running beside a new one. Call again later.`;
   throw new ApiError("node_unreachable", message, { ambiguous: false });
 }
 
 /**
- * Creates the group again if it was deleted, and returns whether it was. Concurrent callers need no agreement, because
- * they all derive the same new group from the deleted one.
+ * Concurrent callers read different times, but must found the same group. So the record of members chooses one time.
+ * Returns null if it does not respond.
  */
+async function decideStart(cluster: ClusterClient, target: Target, proposed: StartRequest): Promise<number | null> {
+  const result = await cluster.askNode(briefly(target), memberRecord.node, memberRecord.path, proposed);
+  if (result.kind !== "answer") return null;
+  const decided = parseJson(result.body);
+  // A record of 0.9.0 decides nothing. Callers then agree on the start that Workers of 0.9.0 take.
+  return typeof decided === "number" ? decided : 1;
+}
+
+/** Creates the group again if it was deleted, and returns whether it was. Its indexes are above those of the deleted one. */
 export async function createUnlisted(cluster: ClusterClient, target: Target): Promise<boolean> {
-  const deletedEpoch = await settleDeletion(cluster, target);
-  if (deletedEpoch === null) return false;
-  const epoch = deletedEpoch + 1;
+  const successor = await settleDeletion(cluster, target);
+  if (successor === null) return false;
+  const { epoch, startMs } = successor;
   const ids = (role: MemberSpecification["role"]): string[] =>
     target.members.filter((member) => member.role === role).map(({ id }) => id);
   const founding = {
     generation: epoch,
-    startMs: 1,
+    startMs,
     voters: ids("voter"),
     learners: ids("learner"),
   };
