@@ -11,7 +11,8 @@ test("the warning of the server is printed in the words of raftctl", async () =>
   });
   const warning = "former=true selects it without this warning.";
   const result = { from: "shop", created: 1, replaced: 0, skipped: 0, expired: 0, warning };
-  vi.stubGlobal("fetch", async () => Response.json(result));
+  const headers = { "content-type": "text/event-stream" };
+  vi.stubGlobal("fetch", async () => new Response(`event: restored\ndata: ${JSON.stringify(result)}\n\n`, { headers }));
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
   const words = "restore --group shop --into shop --url http://localhost --token t".split(" ");
