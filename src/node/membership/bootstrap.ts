@@ -69,7 +69,7 @@ export function join({ storage, membership }: Tables, name: NodeName, request: J
   });
 }
 
-/** Former members that a joining node must notify of a recovery. Empty if the leader runs an older version. */
+/** Former members that a joining node must notify of a recovery. */
 export function readUntold(request: unknown): readonly string[] {
   return identifiersIn((request as Partial<JoinRequest>).untold);
 }

@@ -18,7 +18,7 @@ export type Lag = readonly [fromMs: number, lagMs: number];
 
 /**
  * The lags are stored inside `RepairState`, the record about the replacement of missing nodes, although they are
- * unrelated to it. Groups have stored them there since 0.4.0.
+ * unrelated to it. Stored configurations have them there.
  */
 type StoredLags = RepairState & { readonly lags?: readonly Lag[] };
 
