@@ -46,8 +46,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    *   repeat.
    * - `"once-per-version"`: in a new object, and when `version` rises. It can't load fields.
    *
-   * Set it in every class that has a setup. If it is missing, the library chooses, and `$admin.status()` reports a
-   * setup for which the choice matters.
+   * Set it in every class that has a setup. If it is missing and the class has no `onCreate`, a setup that writes again
+   * on a later instance fails the call.
    */
   static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */

@@ -1,23 +1,8 @@
-/** Wraps plain objects with WebSockets, and lets a test choose the node of a socket or withhold commits. */
+/** Wraps plain objects with WebSockets. */
 
 import { DurableObject } from "cloudflare:workers";
 import { type Connection, routePartykitRequest, Server } from "partyserver";
-import { replicas, replicate, ReplicatedObject } from "../../src/index.ts";
-import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-
-const probe = { node: null as string | null, withholds: false, withheld: 0, idleStarts: 0 };
-const started = new WeakSet<object>();
-
-const serve = Reflect.get(ReplicatedObject.prototype, "fetch");
-ReplicatedObject.prototype.fetch = async function (request) {
-  const [group, node] = [request.headers.get(internalHeader.group), request.headers.get(internalHeader.node)];
-  if (group === "idle" && !started.has(this)) probe.idleStarts += 1;
-  started.add(this);
-  const isWithheld = probe.withholds && group === "gate" && request.url.endsWith(internalPath.raft);
-  if (isWithheld) probe.withheld += 1;
-  const isElsewhere = request.url.endsWith(internalPath.subscribe) && node !== (probe.node ?? node);
-  return isWithheld || isElsewhere ? new Response(null, { status: 503 }) : await serve.call(this, request);
-};
+import { replicas, replicate } from "../../src/index.ts";
 
 export class PlainRoom extends DurableObject {
   private readonly entered: string[] = [];
@@ -70,7 +55,6 @@ export class PlainRoom extends DurableObject {
       this.ctx.abort();
     }
     if (message === "wait") await scheduler.wait(1000);
-    if (message === "withhold" && probe.withheld === 0) probe.withholds = true;
     const count = ((socket.deserializeAttachment() as Map<string, number>).get("count") ?? 0) + 1;
     socket.serializeAttachment(new Map([["count", count]]));
     await this.ctx.storage.put("last", message);
@@ -80,7 +64,6 @@ export class PlainRoom extends DurableObject {
   }
 
   override webSocketClose(socket: WebSocket, code: number, reason: string): void {
-    if (this.ctx.getTags(socket)[0] === "ticking") setInterval(() => undefined, 1000);
     this.ctx.storage.kv.put("inHandler", this.list());
     if (code !== 1006) socket.close(code, reason);
     for (const each of this.ctx.getWebSockets()) {
@@ -122,9 +105,7 @@ interface Env {
 
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const { pathname, searchParams } = new URL(request.url);
-    if (pathname === "/probe/release") probe.withholds = false;
-    if (pathname.startsWith("/probe")) return Response.json(probe);
+    const { pathname } = new URL(request.url);
     const [, room = "", action] = pathname.split("/");
     if (room.startsWith("plain")) {
       const plain = env.PLAIN.getByName(room);
@@ -135,7 +116,6 @@ export default {
       if (action === "restore") await object.$admin.restore(await object.$admin.export());
       return Response.json(await object.lists());
     }
-    probe.node = searchParams.get("node");
     const routed = await routePartykitRequest(request, { PARTY: replicas(env.PARTY) } as never);
     return routed ?? (await replicas(env.ROOM).getByName(pathname.slice(1)).fetch(request));
   },

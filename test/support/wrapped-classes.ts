@@ -53,7 +53,6 @@ export class Script {
   }
 
   async fetch(request: Request): Promise<Response> {
-    if (request.url.endsWith("/stream")) return new Response(new TransformStream().readable);
     if (request.url.endsWith("/events")) return this.#events(await request.json());
     const headers = { "x-method": request.method };
     return Response.json(await this.run(await request.json()), { status: 201, headers });

@@ -3,7 +3,7 @@
  *
  * The state machine knows a call only by the name of its method. It asks this class for the `Code` of that name: a
  * function that runs the method on the instance of the present call, and whether it may await. The hooks are
- * `onCreate`, `onMigrate` and `alarm`. This version serves classes that extend `Replicated`, and `WrappedCode` adapts
+ * `onCreate`, `onMigrate` and `alarm`. This version serves classes that extend `Replicated`, and `WaitingCode` adapts
  * it to those from `replicate()`.
  */
 
@@ -64,10 +64,6 @@ export class ClassCode implements ClassConstructor {
 
   get setupRuns(): SetupRuns | undefined {
     return this.definition.setupRuns;
-  }
-
-  get migratesAtOnce(): boolean {
-    return (this.hasCallbacks && !this.hasOnCreate) || (this.member("onMigrate") as () => unknown).length === 0;
   }
 
   defines(name: string): boolean {

@@ -1,21 +1,16 @@
 /**
  * Notices whether code sets the public fields of an instance.
  *
- * A constructor's callback of `blockConcurrencyWhile` may insert first rows, which should happen once, or load fields,
- * which must happen on each instance. `Construction` tells the two apart by comparing the fields before and after the
- * callback, including the contents of their maps, sets and arrays. Private fields can't be seen.
+ * A setup that runs once per version can't load fields, because another instance serves the calls. `Construction` warns
+ * of that by comparing the fields before and after the setup, including the contents of their maps, sets and arrays.
+ * An assignment counts even if it leaves the value as it was. Private fields can't be seen.
  */
 
-/** @param countsAssignments whether an assignment counts that leaves the value as it was */
-export async function setsFields(
-  object: object,
-  work: () => Promise<unknown>,
-  countsAssignments = false,
-): Promise<boolean> {
+export async function setsFields(object: object, work: () => Promise<unknown>): Promise<boolean> {
   const before = contentOf(object);
   let assignments = 0;
   // A setup often assigns `this.sql`, which holds no state.
-  const names = countsAssignments ? Object.keys(object).filter((name) => name !== "sql") : [];
+  const names = Object.keys(object).filter((name) => name !== "sql");
   const stops = names.map((name) => onAssignment(object, name, () => (assignments += 1)));
   try {
     await work();

@@ -29,7 +29,6 @@ export interface Written {
    * Whether the statement is a deletion. This is stored in place of its tokens, which take fifty times the memory of
    * its text.
    */
-  readonly isDeletion: boolean;
   /** Null if it has failed after it had written something. */
   readonly change: Change | null;
   readonly before: Written | null;
@@ -43,14 +42,6 @@ export const statementsMark = "SELECT 'raft_statements'";
 
 /** How many checked texts are cached. A loop repeats a few of them many times. */
 const maxLoopTexts = 64;
-
-/** Whether all these statements are deletions, for which the order in which they visit their rows does not matter. */
-export function onlyDeletes(last: Written | null): boolean {
-  for (let written = last; written !== null; written = written.before) {
-    if (!written.isDeletion) return false;
-  }
-  return true;
-}
 
 /**
  * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.

@@ -15,7 +15,7 @@ import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import { hasOwnRows, isSearch, needsFormat } from "./search-rows.ts";
+import { hasOwnRows, isSearch } from "./search-rows.ts";
 import { createsFromSelect, type Statement, tableAfter } from "../../sql/statement.ts";
 import type { Runner } from "../base/steps.ts";
 import {
@@ -126,7 +126,9 @@ export function requireContent({ entries, tables }: WatchedSchema): void {
     );
   }
   for (const entry of entries.filter(isVirtual)) {
-    if (hasOwnRows(entry)) throw needsFormat(entry.name);
+    if (hasOwnRows(entry)) {
+      throw new Error(`The virtual table ${entry.name} can't be copied to other nodes. Drop it, and create it again.`);
+    }
     if (isSearch(entry) && names.has(optionOf(entry, "content") ?? "")) continue;
     throw new Error(
       `The virtual table ${entry.name} can't be copied to other nodes. Only FTS5 can, with its own rows or as an index of an ` +

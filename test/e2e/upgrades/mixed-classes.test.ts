@@ -1,4 +1,4 @@
-/** Tests replicated classes where 0.7.0 meets the present release: side by side, and on the storage that it has left. */
+/** Tests replicated classes beside 0.9.0, and on the storage that 0.7.0 has left. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,11 @@ import { projectPath } from "../../support/source-tree.ts";
 import { steady } from "../../support/steady-timing.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-mixed-"));
-const paths = { released: unpack("bcd86d5d-replicated", folder), present: join(projectPath, "src/index.ts") };
+const paths = {
+  "0.7.0": unpack("bcd86d5d-replicated", folder),
+  "0.9.0": unpack("524590e7-replicated", folder),
+  present: join(projectPath, "src/index.ts"),
+};
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Starts a Worker with one object, whose nodes and caller each have a release. `call` returns an error as its text. */
@@ -19,21 +23,22 @@ async function deploy(nodes: keyof typeof paths, caller: keyof typeof paths, cla
   const entry = join(folder, "worker.js");
   writeFileSync(
     entry,
-    `import { DurableObject, RpcTarget } from "cloudflare:workers";
+    `import { DurableObject } from "cloudflare:workers";
     import { Replicated, replicate } from ${JSON.stringify(paths[nodes])};
     import { replicas } from ${JSON.stringify(paths[caller])};
     export class Subject extends ${classOf} {}
-    const given = { callback: String, target: new (class extends RpcTarget {})() };
+    const given = { callback: String, blob: new Blob(["blob"]) };
+    const shown = (result) => (typeof result === "function" ? result() : result instanceof Response ? result.text() : result);
     export default {
       async fetch(request, env) {
         const [method, argument] = await request.json();
         const stub = replicas(env.SUBJECT).getByName("a", { timeoutMs: 40000 });
-        return Response.json((await stub[method](given[argument]).catch(String)) ?? null);
+        return Response.json((await stub[method](given[argument]).then(shown).catch(String)) ?? null);
       },
     };`,
   );
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const variables = { ...steady, RAFT_PROFILE: "laptop", RAFT_FORMAT: "0.5" };
+  const variables = { ...steady, RAFT_PROFILE: "laptop", RAFT_FORMAT: "0.8" };
   const miniflare = await startWorkers(
     [{ name: "mixed", entry, objects: { SUBJECT: "Subject" }, variables, compatibilityDate, compatibilityFlags }],
     statePath === undefined ? {} : { statePath },
@@ -54,21 +59,18 @@ const counter = `replicate(class extends DurableObject {
     return count;
   }
   adder() { return () => this.add(); }
-  session() { return new (class extends RpcTarget {})(); }
+  async tell(callback) { return await callback(this.add()); }
+  async read(blob) { return await blob.text(); }
+  page() { return new Response("page"); }
 })`;
 
-test("a node of 0.7.0 refuses a function or target before the method runs, and names the release that it needs", async () => {
-  const { call } = await deploy("released", "present", counter);
-  expect(await call("add", "callback")).toContain("0.8.0");
-  expect(await call("add", "target")).toContain("0.8.0");
-  expect(await call("add")).toBe(1);
-});
-
-test("a caller of 0.7.0 fails on a returned function or target, and names the release that it needs", async () => {
-  const { call } = await deploy("present", "released", counter);
-  expect(await call("adder")).toContain("0.8.0");
-  expect(await call("session")).toContain("0.8.0");
-  expect(await call("add")).toBe(1);
+test.each([
+  ["0.9.0", "present"],
+  ["present", "0.9.0"],
+] as const)("functions and bodies travel between nodes of %s and a caller of %s", async (nodes, caller) => {
+  const { call } = await deploy(nodes, caller, counter);
+  const results = [await call("tell", "callback"), await call("adder"), await call("read", "blob"), await call("page")];
+  expect(results).toEqual(["1", 2, "blob", "page"]);
 });
 
 const tracker = `(class extends Replicated {
@@ -83,7 +85,7 @@ const tracker = `(class extends Replicated {
 
 test("an object whose calls all fail after deleteAll() under 0.7.0 is empty and works after the deploy", async () => {
   const statePath = join(folder, "state");
-  const before = await deploy("released", "released", tracker, statePath);
+  const before = await deploy("0.7.0", "0.7.0", tracker, statePath);
   expect([await before.call("add"), await before.call("add"), await before.call("erase")]).toEqual([1, 2, null]);
   expect(await before.call("add")).toContain("no such table: main.accounts");
   await before.stop();

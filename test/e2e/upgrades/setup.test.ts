@@ -1,4 +1,4 @@
-/** Tests how often the setup of a class writes, through deploys of this release and earlier ones. */
+/** Tests how often the setup of a class writes, also in objects that earlier releases have created. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { calmTiming } from "../../../src/local/calm-timing.ts";
 import { unpack } from "../../released/bundle.ts";
 
 /** A single voter keeps its instance on a busy machine, so the tests can count the starts. */
-const settings = {
+const variables = {
   RAFT_MEMBERS: [{ id: "n1" }],
   RAFT_PROFILE: "laptop",
   RAFT_TIMINGS: { laptop: calmTiming },
@@ -27,7 +27,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-type Release = "05641c9" | "d354855a" | "present";
+type Release = "05641c9" | "524590e7" | "present";
 const scripts = new Map<Release, string>();
 
 /** The script takes the static fields of its classes from a global, so that each release is bundled once. */
@@ -40,13 +40,12 @@ async function bundleRelease(release: Release): Promise<string> {
   return (await bundle({ stdin: { contents, resolveDir: resolve() } })).script;
 }
 
-async function deploy(release: Release, format: string, statics = {}): Promise<void> {
+async function deploy(release: Release, statics = {}): Promise<void> {
   await runtime?.dispose();
   if (!scripts.has(release)) scripts.set(release, await bundleRelease(release));
   const script = `globalThis.statics = ${JSON.stringify(statics)};${scripts.get(release)}`;
   const { compatibilityDate, compatibilityFlags } = readDeployment();
   const objects = { Account: "Account", Created: "Created" };
-  const variables = { ...settings, RAFT_FORMAT: format };
   const worker = { name: "setups", entry: "", script, compatibilityDate, compatibilityFlags, objects, variables };
   runtime = await startWorkers([worker], { statePath: join(folder, "state") });
 }
@@ -60,58 +59,41 @@ const totals = (...names: string[]) => Promise.all(names.map((name) => call(name
 /** A new object can take two instances, because its first batch can be prepared twice. */
 const firstTotal = async (name: string) => Number(await call(name, "total"));
 
-test("an object of 0.3.0 never repeats its setup: after an upgrade, an error, a rollback and a raised format", async () => {
-  const names = ["insert", "returning", "credit", "load", "seed"];
-  await deploy("05641c9", "0.3");
-  expect(await totals(...names)).toEqual([5, 5, 5, 5, 5]);
-  await call("seed", "clear");
-  for (const [release, format] of [
-    ["present", "0.3"],
-    ["05641c9", "0.3"],
-    ["present", "0.5"],
-  ] as const) {
-    await deploy(release, format);
-    for (const name of names) expect(await call(name, "fail")).toBe("Error: Sold out.");
-    expect(await totals(...names)).toEqual([5, 5, 5, 5, 0]);
-  }
-  expect(await call("credit", "status")).toMatch(
-    /skipped.*keep that, add `static readonly setupRuns = "once-per-version";`/,
-  );
+const remedy = expect.stringContaining('Add `static readonly setupRuns = "once-per-version";`') as unknown;
+const repeating = ["insert", "returning", "credit", "load"];
+
+test.each(["05641c9", "524590e7"] as const)(
+  "in an object of %s, a setup that would write again fails each call and stores nothing, until the class sets setupRuns",
+  async (release) => {
+    await deploy(release);
+    const before = await totals(...repeating, "seed");
+    await deploy("present");
+    expect(await totals(...repeating, "seed")).toEqual([...repeating.map(() => remedy), 5]);
+    await deploy("present", { setupRuns: "once-per-version" });
+    expect(await totals(...repeating, "seed")).toEqual(before);
+  },
+);
+
+test("without setupRuns, a setup that would write again fails the first call of a new object", async () => {
+  await deploy("present");
+  expect(await totals(...repeating)).toEqual(repeating.map(() => remedy));
+  await deploy("present", { setupRuns: "once-per-version" });
+  expect(await totals(...repeating)).toEqual(repeating.map(() => 5));
 });
 
-test("an object of 0.3.0 stops repeating the setup that 0.4.0 has repeated", async () => {
-  for (const [release, total] of [
-    ["05641c9", 5],
-    ["d354855a", 10],
-    ["present", 10],
-  ] as const) {
-    await deploy(release, "0.3");
-    expect(await totals("credit")).toEqual([total]);
-  }
-});
-
-test("an object under the format of 0.4.0 keeps the rules of that release until its class sets setupRuns", async () => {
-  await deploy("d354855a", "0.4");
-  const credit = await firstTotal("credit");
-  expect(await totals("insert", "load")).toEqual([5, 5]);
-  await deploy("present", "0.4");
-  expect(await totals("insert", "load", "credit")).toEqual([5, 5, credit + 5]);
-  expect(await call("credit", "status")).toContain('keep that, add `static readonly setupRuns = "every-start";`');
-  await deploy("present", "0.4", { setupRuns: "once-per-version" });
-  expect(await totals("insert", "load", "credit")).toEqual([5, 5, credit + 5]);
-});
-
-test("in a new object, a setup that loads a field writes again even if the field keeps its value", async () => {
-  await deploy("present", "0.3");
-  const first = await firstTotal("load");
-  await call("load", "fail");
-  expect(await totals("load")).toEqual([first + 5]);
+test("without setupRuns, a setup runs if it has nothing left to write, or if the class has onCreate", async () => {
+  await deploy("present");
+  for (const name of ["seed", "nothing"]) expect(await call(name, "fail")).toBe("Error: Sold out.");
+  expect([await totals("seed", "nothing"), await call("seed", "status")]).toEqual([[5, 0], null]);
+  const first = await firstTotal("insert-created");
+  await call("insert-created", "fail");
+  expect(await totals("insert-created")).toEqual([first + 5]);
 });
 
 test('a setup with "once-per-version" runs again only when the version rises', async () => {
   const names = ["credit", "load", "insert-created"];
   for (const version of [1, 2]) {
-    await deploy("present", "0.5", { setupRuns: "once-per-version", version });
+    await deploy("present", { setupRuns: "once-per-version", version });
     for (const name of names) await call(name, "fail");
     expect(await totals(...names)).toEqual(names.map(() => 5 * version));
   }
@@ -119,14 +101,14 @@ test('a setup with "once-per-version" runs again only when the version rises', a
   expect(await call("load", "status")).toContain("a field that no call will see");
 });
 
-test('a setup with "every-start" writes on each instance, also under the format of 0.3.0', async () => {
-  await deploy("present", "0.3", { setupRuns: "every-start" });
+test('a setup with "every-start" writes on each instance', async () => {
+  await deploy("present", { setupRuns: "every-start" });
   const first = await firstTotal("insert");
   await call("insert", "fail");
   expect([await call("insert", "total"), await call("insert", "status")]).toEqual([first + 5, null]);
 });
 
 test("a misspelled setupRuns fails each call with the valid values", async () => {
-  await deploy("present", "0.5", { setupRuns: "once" });
+  await deploy("present", { setupRuns: "once" });
   expect(await call("insert", "total")).toContain('setupRuns must be "once-per-version" or "every-start"');
 });

@@ -27,7 +27,7 @@ test.each([
         name: "owners",
         entry: "test/e2e/wrapped/boundary/worker.ts",
         objects: { plain: "Plain", wrapped: "Wrapped" },
-        variables: { ...steady, RAFT_FORMAT: "0.5" },
+        variables: steady,
         ...settings,
       },
     ]);

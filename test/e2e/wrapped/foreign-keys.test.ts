@@ -14,7 +14,7 @@ const miniflare = await startWorkers([
     name: "forums",
     entry: "test/e2e/wrapped/foreign-keys/worker.ts",
     objects: { plain: "Plain", wrapped: "Wrapped" },
-    variables: { ...steady, RAFT_FORMAT: "0.5" },
+    variables: steady,
     compatibilityDate,
     compatibilityFlags,
   },

@@ -10,7 +10,7 @@ import { patience } from "../patience.ts";
 
 const cluster = await startCluster({
   config: join(import.meta.dirname, "held-sockets/wrangler.toml"),
-  vars: { RAFT_FORMAT: "0.5", ...steady },
+  vars: steady,
 });
 afterAll(() => cluster.stop());
 
@@ -106,10 +106,10 @@ test.concurrent("a plain object that has moved asks its clients to connect again
   expect(await client.next()).toEqual(["closed 1012"]);
 });
 
-test("the first join after a deploy, a rollback or an upgrade lists no dead socket, and no handler runs", async () => {
+test("the first join after each deploy lists no dead socket, and no handler runs", async () => {
   await enter("deploy");
-  for (const RAFT_FORMAT of ["0.5", "0.4", "0.5", "0.4"]) {
-    await cluster.restart({ vars: { RAFT_FORMAT } });
+  for (let deploy = 0; deploy < 2; deploy += 1) {
+    await cluster.restart();
     const client = await enter("deploy");
     expect(client.greeting).toBe("1 listed");
     expect(await client.ask("store")).toEqual(["store"]);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { isLong, seeds } from "../../support/extent.ts";
 import { drawnMembers, membersOf } from "./random-stories/drawn.ts";
 import { drawChapters } from "./random-stories/story.ts";
-import { type Setting, tellStories } from "./random-stories/tell.ts";
+import { type Config, tellStories } from "./random-stories/tell.ts";
 
 const chosenSeeds = process.env["STORY_SEEDS"]?.split(",").map(Number);
 const chapters = isLong ? 6 : 2;
@@ -14,20 +14,19 @@ const [newSeeds, oldSeeds] = isLong ? [usualSeeds, usualSeeds] : [usualSeeds.sli
 
 test("the usual seeds draw exactly the members and options that the stories claim", () => {
   const steps = usualSeeds.flatMap((seed) => {
-    const story = drawChapters(seed, true);
+    const story = drawChapters(seed);
     return Array.from({ length: chapters }, () => story.next().value).flat();
   });
   expect(new Set(steps.flatMap(membersOf))).toEqual(drawnMembers);
 });
 
-test.each<[string, Setting, number[]]>([
-  ["under format 0.4", { format: "0.4", config: "wrangler.toml", sockets: "relayed" }, seeds({ share: 4, all: 16 })],
-  ["under format 0.5", { format: "0.5", config: "wrangler.toml", sockets: "at the leader" }, newSeeds],
-  ["under format 0.5 at the oldest date", { format: "0.5", config: "oldest.toml", sockets: "at the leader" }, oldSeeds],
+test.each<[string, Config, number[]]>([
+  ["at the newest date", "wrangler.toml", newSeeds],
+  ["at the oldest date", "oldest.toml", oldSeeds],
 ])(
   "clients and storage see the same in a plain object and its wrapped twin, %s",
-  async (_, setting, ownSeeds) => {
-    const differences = await tellStories(setting, chosenSeeds ?? ownSeeds, chapters);
+  async (_, config, ownSeeds) => {
+    const differences = await tellStories(config, chosenSeeds ?? ownSeeds, chapters);
     expect(differences.join("\n\n")).toBe("");
   },
   isLong ? 900_000 : 300_000,

@@ -11,7 +11,7 @@ const miniflare = await startWorkers([
     name: "ledgers",
     entry: "test/e2e/wrapped/references/worker.ts",
     objects: { plain: "Plain", wrapped: "Wrapped", movable: "Movable", moved: "Moved" },
-    variables: { ...steady, RAFT_FORMAT: "0.5" },
+    variables: steady,
     compatibilityDate,
     compatibilityFlags,
   },

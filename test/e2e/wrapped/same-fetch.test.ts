@@ -20,7 +20,7 @@ const miniflare = await startWorkers([
     compatibilityFlags: ["enable_request_signal"],
     objects: { plain: "PlainSite", wrapped: "WrappedSite", movable: "MovableSite", moved: "MovedSite" },
     buckets: ["BUCKET"],
-    variables: { ...steady, RAFT_PROFILE: "laptop", RAFT_FORMAT: "0.5" },
+    variables: { ...steady, RAFT_PROFILE: "laptop" },
   },
 ]);
 afterAll(() => miniflare.dispose());

@@ -13,7 +13,7 @@ const miniflare = await startWorkers([
     name: "tallies",
     entry: "test/e2e/wrapped/stub-limits/worker.ts",
     objects: { plain: "Plain", wrapped: "Wrapped", own: "Own", movable: "Movable", moved: "Moved" },
-    variables: { ...steady, RAFT_FORMAT: "0.5" },
+    variables: steady,
     compatibilityDate,
     compatibilityFlags,
   },

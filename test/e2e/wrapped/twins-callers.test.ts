@@ -1,11 +1,10 @@
 /** Tests that the callers of a wrapped class see what those of a plain object see. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { brotliDecompressSync } from "node:zlib";
 import * as fc from "fast-check";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { type LocalWorker, startWorkers } from "../../../src/local/local-worker.ts";
 import { isLong } from "../../support/extent.ts";
@@ -19,7 +18,7 @@ const folder = mkdtempSync(join(tmpdir(), "durable-raft-callers-"));
 
 async function start(worker: Pick<LocalWorker, "entry" | "script" | "objects">, statePath?: string) {
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const [variables, lines] = [{ ...steady, RAFT_PROFILE: "laptop", RAFT_FORMAT: "0.5" }, [] as string[]];
+  const [variables, lines] = [{ ...steady, RAFT_PROFILE: "laptop" }, [] as string[]];
   const miniflare = await startWorkers(
     [{ name: "desks", compatibilityDate, compatibilityFlags, variables, ...worker }],
     { onLog: (line) => lines.push(line), ...(statePath !== undefined && { statePath }) },
@@ -150,25 +149,4 @@ test("a class that is wrapped under its old name warns of each plain object with
     await stop();
   }
   expect(await addInPlain()).toEqual([2, 2]);
-});
-
-test("a caller or a node of 0.6.0 fails a call with a body or a function, and names the release that it needs", async () => {
-  const packed = readFileSync(join(projectPath, "test/released/e4259999-replicated.js.br"));
-  writeFileSync(join(folder, "released.js"), brotliDecompressSync(packed));
-  const entry = writeWorker(
-    "mixed.js",
-    `${present} import * as released from "./released.js";
-    export class Old extends released.replicate(Plain) {}
-    export class New extends present.replicate(Plain) {}`,
-    `(input.nodes === "Old" ? present : released).replicas(env[input.nodes])
-      .getByName("a", { timeoutMs: 40000 })[input.method](input.hasCallback ? String : input.hasBlob && new Blob([])).catch(String)`,
-  );
-  const { post, stop } = await start({ entry, objects: { Old: "Old", New: "New" } });
-  onTestFinished(stop);
-  expect(await post({ nodes: "Old", method: "add", hasBlob: true })).toMatch(/class Blob.*0\.7\.0/);
-  expect(await post({ nodes: "Old", method: "add", hasCallback: true })).toMatch(/a function.*0\.8\.0/);
-  expect(await post({ nodes: "New", method: "counter" })).toContain("needs durable-raft 0.8.0");
-  expect(await post({ nodes: "Old", method: "add" })).toBe(1);
-  expect(await post({ nodes: "New", method: "page" })).toContain("needs durable-raft 0.7.0");
-  expect(await post({ nodes: "New", method: "fail" })).toBe("AbortError: stop");
 });

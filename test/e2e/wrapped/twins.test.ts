@@ -15,7 +15,6 @@ const classes = [
   "Courier",
   "Site",
   "Hibernating",
-  "SetUpOnce",
   "Configured",
   "Board",
   "Traced",
@@ -36,7 +35,7 @@ async function start(more: object) {
   return { tell, lines, stop: () => miniflare.dispose() };
 }
 
-const { tell, lines, stop } = await start({ ...steady, RAFT_FORMAT: "0.4" });
+const { tell, lines, stop } = await start(steady);
 afterAll(stop);
 
 const naming = (text: string): unknown => expect.stringContaining(text);
@@ -85,13 +84,6 @@ test.each([
     expect(await tell(story)).toMatchObject([{ method, reason }, reason, false]);
   },
 );
-
-test.each(["repeatableSetup", "failingSetup"] as const)("a setup of 05641c9 writes once: %s", async (story) => {
-  expect(await tell(story)).toEqual([
-    [1, 1],
-    [2, 1],
-  ]);
-});
 
 test("an error undoes the writes before it, and the log says so", async () => {
   expect([await tell("thrown", "plain"), await tell("thrown")]).toEqual([

@@ -18,7 +18,7 @@ const miniflare = await startWorkers(
     name,
     entry: "test/e2e/wrapped/values/worker.ts",
     objects: { plain: "Plain", wrapped: "Wrapped" },
-    variables: { ...steady, RAFT_FORMAT: "0.5" },
+    variables: steady,
     ...setting,
   })),
 );

@@ -29,8 +29,6 @@ beforeAll(async () => {
       // A node that was cut off needs a snapshot.
       variables: {
         ...steady,
-        // turns.test.ts has the format in which a class can wait.
-        RAFT_FORMAT: "0.3",
         RAFT_STRICT: false,
         RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       },
@@ -129,17 +127,11 @@ test("the calls of bindings leave after the commit", async () => {
     .toEqual(new Set(["env", "exports", "field", "imported", "waitUntil"]));
 });
 
-test("what can't work fails with its remedy and writes nothing, even if the class catches the error", async () => {
+test("what can't work fails with its remedy and writes nothing", async () => {
   const object = objectOf("BASED", "refused");
-  expect(await object("call", ["count"], ["try", "", ["fetch"]])).toContain("call other services first");
-  expect(await object("call", ["count"], ["sleep"])).toContain("Set an alarm");
   const dangling = "CREATE TABLE a (n); CREATE TRIGGER copy AFTER INSERT ON a BEGIN DELETE FROM b; END";
   expect(await object("call", ["count"], ["sql", dangling])).toContain("no such table: main.b");
-  expect(await object("fetch", ["count"], ["awaitMail"])).toContain("in the calling Worker");
-  expect(await object("stream")).toContain("Return a complete body");
-  for (const kind of ["fetch", "sleep", "awaitMail"]) expect(await object("call", [kind])).toContain("RAFT_FORMAT");
   expect(await object("direct")).toContain("Use replicas(binding)");
-  expect(await object("parseNamed")).toContain("use getByName()");
   expect(await object("fetch", ["put", "a", "x".repeat(1_100_000)])).toContain("at most 1 MiB");
   expect(await object("call", ["count"])).toEqual([1]);
   expect(await object("fetch", ["put", "a", "x".repeat(1_048_000)], ["list"])).toContain(201);

@@ -160,12 +160,11 @@ test("a failure of one node's storage is no result", () => {
   expect(() => node.apply(write("fail"))).toThrow(StorageFailure);
 });
 
-test("tables migrate at one place of the log, when no earlier release lacks the code, and are like those of a new node", () => {
+test("tables migrate at one place of the log, and are like those of a new node", () => {
   const old = new Node(1);
   old.apply(write("add", "a", 1));
   const renewed = new ClassNode(new Stock(), { version: 3, sql: old.sql });
   expect(renewed.machine.nextTimerMs()).not.toBeNull();
-  renewed.apply(renewed.machine.timerCommand(), { rules: 1 });
   expect(columnsOf(old.sql)).toEqual(["id", "count", "at"]);
   renewed.apply(renewed.machine.timerCommand(), { rules: 8, timeMs: 1000 });
   expect(columnsOf(old.sql)).toEqual(columnsOf(new Node(3).sql));
@@ -177,20 +176,6 @@ test("the first call of an object that has slept through a deploy meets the new 
   expect(renewed.machine.needsRules).toBe(true);
   expect(renewed.read("count", "a")).toEqual({ kind: "returned", value: 0 });
   expect([columnsOf(renewed.sql).at(-1), renewed.machine.needsRules]).toEqual(["v2", false]);
-});
-
-test.each([
-  { migratesAtOnce: false, column: "v2" },
-  { migratesAtOnce: true, column: "at" },
-])("only single steps stop at the version of an earlier release (%o)", ({ migratesAtOnce, column }) => {
-  const old = new ClassNode(new Stock(), { isEmpty: true });
-  old.apply(old.machine.timerCommand(), { rules: 1 });
-  const node = new ClassNode(new Stock(), { version: 3, sql: old.sql });
-  Object.assign(node.object, { migratesAtOnce });
-  node.apply(node.machine.timerCommand(), { rules: 2 });
-  expect(columnsOf(node.sql).at(-1)).toBe(column);
-  node.apply(node.machine.timerCommand(), { rules: 8, timeMs: 1000 });
-  expect(columnsOf(node.sql).at(-1)).toBe("v3");
 });
 
 test("the first tables come with a timer if their entry was lost, because a call would take as long again", () => {

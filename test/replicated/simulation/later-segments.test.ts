@@ -181,18 +181,6 @@ test("a deletion interrupts a call that waits, and the next object of that name 
   expect([error, await call((stub) => stub.count())]).toEqual([expect.stringContaining("was interrupted"), 0]);
 });
 
-test("a successor with an earlier format has the rows of later turns, and refuses to wait", async () => {
-  await call((stub) => stub.add(false));
-  for (const node of all().filter((one) => one !== leader)) {
-    Object.assign(Reflect.get(node, "env") as object, { RAFT_FORMAT: "0.4" });
-    node.crash();
-  }
-  deployment.timeline.after(500, deployment.timeline.self, () => leader.suspend());
-  expect(await call((stub) => stub.add(false, 1000))).toContain("was interrupted");
-  expect(await call((stub) => stub.add(false))).toContain('RAFT_FORMAT to "0.5"');
-  expect(await call((stub) => stub.count())).toBe(1);
-});
-
 test.for(["result", "error", "abort", "body"] as const)(
   "the %s of a call that has waited at a deposed leader does not show its outdated rows",
   async (way) => {

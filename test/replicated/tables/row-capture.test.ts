@@ -307,18 +307,6 @@ test("a table can be created from five columns of one name", () => {
   expect(failureOf("CREATE TABLE t AS SELECT 1 id, 2 id, 3 id, 4 id, 5 id")).toBe("undefined");
 });
 
-test("beside nodes of an earlier release a class gets only tables that those can keep", () => {
-  const keyed = new ClassNode(new Any(["CREATE TABLE t (id TEXT PRIMARY KEY) STRICT"]), { isEmpty: true });
-  expect(keyed.apply(write("select", "SELECT wr FROM pragma_table_list('t')"), { rules: 1 })).toMatchObject({
-    value: [{ wr: 1 }],
-  });
-  const counting = new ClassNode(new Any(["CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)"]), { isEmpty: true });
-  expect(counting.apply(write("run"), { rules: 1 })).toMatchObject({
-    error: { message: expect.stringContaining("deploy") as string },
-  });
-  expect(counting.apply(write("run"))).toMatchObject({ kind: "returned" });
-});
-
 test.each([
   "UPDATE keyed SET v = 7.0",
   "UPDATE keyed SET rowid = 5",

@@ -1,8 +1,8 @@
 /** Tests statements that go to the log in place of their rows: SQLite plans them by the triggers that a node has. */
 
 import { expect, test } from "vitest";
-import { decodeRecord, encodeRecord } from "../../../src/replicated/machine/log-record.ts";
-import { changeOf, repeat } from "../../../src/replicated/tables/recorder.ts";
+import { encodeRecord } from "../../../src/replicated/machine/log-record.ts";
+import { changeOf } from "../../../src/replicated/tables/recorder.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
@@ -49,39 +49,33 @@ class Items extends Tables {
   }
 }
 
-/** A node that has led during a deploy, and the same tables without triggers, as an earlier release has them. */
-function inDeploy(count: number): readonly [ClassNode, Sql] {
+/** A node that has led, and the same tables without triggers, as 0.2.0 had them. */
+function withAndWithoutTriggers(): readonly [ClassNode, Sql] {
   const [node, earlier] = [
     new ClassNode(new Items(), { isEmpty: true }),
     new ClassNode(new Items(), { isEmpty: true }),
   ];
-  const insert = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})
+  const insert = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3)
     INSERT INTO items SELECT i, 1, -i, 0 FROM n`;
-  node.apply(write("run", "SELECT 1"), { rules: 1 }, [earlier]);
-  node.apply(write("run", insert), { rules: 1 });
+  node.apply(write("run", "SELECT 1"), {}, [earlier]);
+  node.apply(write("run", insert));
   earlier.sql.exec(insert);
   return [node, earlier.sql];
 }
 
-test.each([false, true])("a former leader repeats statements like an earlier release (restarted: %s)", (restarts) => {
-  const [led, earlier] = inDeploy(3);
-  const node = restarts ? new ClassNode(new Items(), { sql: led.sql }) : led;
-  const record = { timeMs: 0, kept: null, result: new Uint8Array(), changes: [changeOf(renumber)] };
-  for (const command of encodeRecord({ kind: "command", ...record })) {
-    node.commit({ index: led.index + 1, term: 2, timeMs: 0, command, rules: 1 });
-  }
-  earlier.exec(renumber);
-  expect(exactRows(node.sql)).toEqual(exactRows(earlier));
-});
-
-test("an earlier release gets the same rows from a large update", () => {
-  const [node, earlier] = inDeploy(10_100);
-  const { length } = node.log;
-  node.apply(write("run", renumber), { rules: 1 });
-  const records = node.log.slice(length).map(({ command }) => decodeRecord(command));
-  for (const record of records) repeat("changes" in record ? record.changes : [], earlier);
-  expect(exactRows(earlier)[1]).toBe(exactRows(node.sql)[1]);
-});
+test.each([false, true])(
+  "a former leader repeats the stored statements of 0.2.0 as that release did (restarted: %s)",
+  (restarts) => {
+    const [led, earlier] = withAndWithoutTriggers();
+    const node = restarts ? new ClassNode(new Items(), { sql: led.sql }) : led;
+    const record = { timeMs: 0, kept: null, result: new Uint8Array(), changes: [changeOf(renumber)] };
+    for (const command of encodeRecord({ kind: "command", ...record })) {
+      node.commit({ index: led.index + 1, term: 2, timeMs: 0, command, rules: 1 });
+    }
+    earlier.exec(renumber);
+    expect(exactRows(node.sql)).toEqual(exactRows(earlier));
+  },
+);
 
 test("a node with the statistics of an earlier release plans a large copy like one without", () => {
   const tables = [0, 1].map(() => new ClassNode(new Items()).sql);

@@ -71,8 +71,7 @@ test.each([1, 2, 3])(
         nodes,
         Array.from({ length: 1 + random.below(4) }, () => drawSearchWrite(random)),
       );
-      // The new node has an earlier RAFT_FORMAT, as during a deploy.
-      if (call % 25 === 0) nodes[1] = bySnapshot(nodes[0]!, new Searched(), undefined, newNode(), { format: "0.4" });
+      if (call % 25 === 0) nodes[1] = bySnapshot(nodes[0]!, new Searched(), undefined, newNode());
       if (random.chance(0.3)) nodes.reverse();
     }
     expect(nodes[1]!.state).toEqual(nodes[0]!.state);
@@ -83,7 +82,7 @@ test("digests are equal after a snapshot, and differ if one node has another row
   const digestOf = ({ machine }: ClassNode): string => machine.digest("", 1_000_000).value;
   const leader = newNode();
   leader.apply(write("run", ["INSERT INTO docs (body) VALUES ('tea')", "DELETE FROM docs WHERE rowid = 1"]));
-  const follower = bySnapshot(leader, new Searched(), undefined, newNode(), { format: "0.4" });
+  const follower = bySnapshot(leader, new Searched(), undefined, newNode());
   expect(digestOf(follower)).toBe(digestOf(leader));
   follower.sql.exec("UPDATE docs_raft_rows SET body = 'fox'");
   expect(digestOf(follower)).not.toBe(digestOf(leader));
@@ -131,12 +130,4 @@ test("a move brings the rows of a plain table in pages, and then their changes",
   plain.exec("DELETE FROM docs WHERE rowid = 30");
   expect(await copy.update()).toBe(1);
   expectSame(plain, nodes, []);
-});
-
-test("while a rollback to 0.4.0 is possible, the table is refused with the name of the setting", () => {
-  const { error } = new ClassNode(new Searched(), { format: "0.4" }).apply(write("run", [])) as {
-    readonly error?: unknown;
-  };
-  expect(String(error)).toContain('RAFT_FORMAT = "0.5"');
-  expect(String(error)).toContain("content = 'table'");
 });

@@ -3,7 +3,7 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Code } from "./race.ts";
 import { Racer } from "./racer.ts";
-import { type Action, type Exchange, vanishedCode } from "./story.ts";
+import type { Action, Exchange } from "./story.ts";
 
 export interface Stored {
   readonly journal: readonly string[];
@@ -54,7 +54,6 @@ export class Room extends DurableObject {
   }
 
   override webSocketClose(socket: WebSocket, code: number, reason: string, wasClean: boolean): void {
-    if (code === vanishedCode) return socket.close(code);
     this.note(`${this.nameOf(socket)} left with ${code} "${reason}", ${wasClean ? "clean" : "unclean"}`);
     if (code !== 1006) socket.close(code, reason);
     this.broadcast(`${this.nameOf(socket)} left`);

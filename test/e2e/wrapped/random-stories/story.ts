@@ -6,9 +6,6 @@ import { type Code, drawRace } from "./race.ts";
 
 export const nodes = ["n1", "n2", "n3"] as const;
 
-/** A plain object can't lose only some of its sockets without an event. So the room ignores a socket that closes with this code. */
-export const vanishedCode = 4999;
-
 type Write =
   | { readonly kind: "put"; readonly key: string; readonly value: number }
   | { readonly kind: "setAlarm"; readonly timeMs: number }
@@ -27,11 +24,11 @@ export interface Exchange {
 }
 
 /**
- * `client` and `node` count around those that are connected or running at the time. A step without a client does nothing.
+ * `client` counts around those that are connected at the time. A step without a client does nothing.
  * `names` count around those of the library's own commands.
  */
 export type Step =
-  | { readonly kind: "join"; readonly node: number; readonly tag: string }
+  | { readonly kind: "join"; readonly tag: string }
   | { readonly kind: "call"; readonly action: Action }
   | { readonly kind: "send"; readonly client: number; readonly action: Action }
   | { readonly kind: "leave" | "drop" | "kick" | "ping" | "loseNodeOf"; readonly client: number }
@@ -47,16 +44,12 @@ export type Step =
 
 const tags = ["red", "blue"];
 
-/**
- * Draws the chapters of a story, each with the steps between two deploys.
- *
- * @param mayWait whether code of the wrapped room can outlast its first turn
- */
-export function* drawChapters(seed: number, mayWait: boolean): Generator<Step[], never> {
+/** Draws the chapters of a story, each with the steps between two deploys. */
+export function* drawChapters(seed: number): Generator<Step[], never> {
   const [random, forRaces] = [new Random(seed), new Random(seed, "races")];
   const forStubs = new Random(seed, "stubs");
   for (;;) {
-    const steps = mayWait ? withRaces(forRaces, drawChapter(random, true)) : drawChapter(random, false);
+    const steps = withRaces(forRaces, drawChapter(random));
     yield [...steps, ...drawUsesOfStub(forStubs)];
   }
 }
@@ -80,12 +73,11 @@ function withRaces(random: Random, steps: readonly Step[]): Step[] {
 }
 
 /** Few steps take seconds, so that the chapters of all stories end at about the same time. */
-function drawChapter(random: Random, mayWait: boolean): Step[] {
+function drawChapter(random: Random): Step[] {
   const some = (): Step[] => [drawOrdinary, drawJoin, drawOrdinary, drawOrdinary, drawJoin].map((draw) => draw(random));
   const faults = random.shuffle([drawEnding(random), drawRest(random), drawLoss(random)]);
   const opening: Step[] = [drawJoin(random), { kind: "call", action: drawWrite(random) }, { kind: "backUp" }];
   const steps = [...opening, ...faults.flatMap((fault) => [...some(), fault]), ...some()];
-  if (!mayWait) return steps;
   return steps.map((step) => withWaitingCode(random, step)).flatMap((step) => [step, ...drawRequests(random)]);
 }
 
@@ -106,7 +98,7 @@ function withWaitingCode(random: Random, step: Step): Step {
 }
 
 function drawJoin(random: Random): Step {
-  return { kind: "join", node: random.below(6), tag: random.pick(tags) };
+  return { kind: "join", tag: random.pick(tags) };
 }
 
 function drawOrdinary(random: Random): Step {

@@ -8,7 +8,6 @@ import type { Action, Exchange } from "./story.ts";
 
 export interface Client {
   readonly name: string;
-  readonly node: string | null;
   readonly socket: WebSocket;
   readonly messages: string[];
   end?: string;
@@ -61,11 +60,11 @@ export class Twin {
     return { ...state, clients, results: this.results };
   }
 
-  async join(tag: string, node: string | null): Promise<void> {
+  async join(tag: string): Promise<void> {
     const name = `c${this.clients.length}`;
-    const query = `tag=${name}&tag=${tag}${node === null ? "" : `&node=${node}`}`;
+    const query = `tag=${name}&tag=${tag}`;
     const socket = new WebSocket(`${this.cluster.url}${this.path}/join?${query}`);
-    const client: Client = { name, node, socket, messages: [] };
+    const client: Client = { name, socket, messages: [] };
     // After the closing handshake, workerd can keep the connection until it evicts the object, which would delay the close event.
     socket.on("upgrade", ({ socket: connection }) => connection.once("finish", () => connection.destroy()));
     socket.on("error", ({ message }) => void (client.end ??= message));
@@ -90,8 +89,7 @@ export class Twin {
   async ping(client: Client): Promise<void> {
     client.socket.send("ping");
     await this.untilReceived(client, "pong");
-    // Only the node of a relayed socket knows the time.
-    if (client.node === null) this.results.push(await this.command("hasPinged", client.name));
+    this.results.push(await this.command("hasPinged", client.name));
   }
 
   async leave(client: Client, code: number): Promise<void> {

@@ -6,9 +6,6 @@ import { raceTables } from "./racer.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";
 import { type Exchange, nodes } from "./story.ts";
 
-/** By room, the only node that takes new sockets. On one machine no node is nearer than another. */
-const nearestNodes = new Map<string, string | null>();
-
 /** By room, the node that takes no new requests. Its open connections stay. */
 const shutNodes = new Map<string, unknown>();
 
@@ -41,10 +38,7 @@ export class WrappedRoom extends replicate(Room) {
 
   override async fetch(request: Request): Promise<Response> {
     const [room = "", node] = this.ctx.id.name?.split("/") ?? [];
-    const isElsewhere = request.url.endsWith(internalPath.subscribe) && node !== (nearestNodes.get(room) ?? node);
-    return isElsewhere || shutNodes.get(room) === node
-      ? new Response(null, { status: 503 })
-      : await super.fetch(request);
+    return shutNodes.get(room) === node ? new Response(null, { status: 503 }) : await super.fetch(request);
   }
 }
 
@@ -203,7 +197,7 @@ async function run(subject: Subject, name: string, command: string, request: Req
 // oxlint-disable-next-line import/no-default-export
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
-    const { pathname, searchParams } = new URL(request.url);
+    const { pathname } = new URL(request.url);
     const [, kind, name = "", command = ""] = pathname.split("/");
     const subject = (kind === "plain" ? plain : wrapped)(env, name);
     if (command === "backUp") return await subject.backUp();
@@ -213,10 +207,7 @@ export default {
         new Request(`http://room/upload?body=${body}`, { method: "PUT", body: "x".repeat(length) }),
       );
     }
-    if (command === "join") {
-      nearestNodes.set(name, searchParams.get("node"));
-      return await subject.stub.fetch(request);
-    }
+    if (command === "join") return await subject.stub.fetch(request);
     return await run(subject, name, command, request).then(
       (result) => Response.json(result ?? null),
       (error: unknown) => new Response((error as Error).message, { status: 500 }),

@@ -143,10 +143,10 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
       if (outcome !== undefined) return outcome;
     }
   },
-  // Below format 0.5 no object moves, so the stub passes the call to the plain one.
+  // While objects move back, the stub passes the call to the plain one.
   unmoved: (env, { name, method, argument }) =>
     (
-      replicas(env.moved, { ...env, RAFT_FORMAT: "0.4" })
+      replicas(env.moved, { ...env, RAFT_MOVE_BACK: ["moved"] })
         .movingFrom(env.movable)
         .getByName(name) as Loose
     )[method](argument),

@@ -208,7 +208,7 @@ export const callerMembers = [
   ...["fetch", "id", "name"].map((name) => `DurableObjectStub.${name}`),
 ];
 
-/** What programs for 0.6.0 can do with a call, although a plain stub does not allow it. */
+/** What programs can do with a call, although a plain stub does not allow it. */
 export async function releasedHabits({ get }: Caller): Promise<unknown> {
   const call = get().echo(1);
   console.log(call, get());

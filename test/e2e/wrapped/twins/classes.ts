@@ -44,6 +44,7 @@ export const auction = (Parent: Base) =>
 /** Defines, writes and reads in its constructor. */
 export const meter = (Parent: Base) =>
   class extends Parent {
+    static override readonly setupRuns = "every-start";
     static override readonly reads = ["look"];
     total: number;
     starts = 0;
@@ -239,33 +240,6 @@ export const hibernating = (Parent: Base) =>
     override readonly sockets = this.ctx.getWebSockets();
   };
 
-/** Relies on 05641c9, which ran this setup once for each version. The name of the object selects it. */
-export const setUpOnce = (Parent: Base) =>
-  class extends Parent {
-    static override readonly reads = ["look"];
-
-    constructor(ctx: DurableObjectState, env: Recorders) {
-      super(ctx, env);
-      const { sql } = ctx.storage;
-      const isRepeatable = ctx.id.name?.startsWith("repeatable") === true;
-      if (!isRepeatable) sql.exec("CREATE TABLE IF NOT EXISTS other (a); ALTER TABLE other ADD a");
-      void ctx.blockConcurrencyWhile(async () => {
-        if ((await ctx.storage.get("migrated")) === undefined) await ctx.storage.put("migrated", true);
-        sql.exec(isRepeatable ? "CREATE TABLE IF NOT EXISTS users (name)" : "CREATE TABLE users (name UNIQUE)");
-        sql.exec("INSERT INTO users VALUES ('admin') RETURNING name").one();
-        await ctx.storage.put("count", 0);
-      });
-    }
-
-    add(): void {
-      this.ctx.storage.kv.put("count", Number(this.ctx.storage.kv.get("count")) + 1);
-    }
-
-    look(): unknown {
-      return [this.ctx.storage.kv.get("count"), this.sql.exec("SELECT * FROM users").toArray().length];
-    }
-  };
-
 /** With `onCreate`, the constructor's callback can await the outside, also for longer than an election. */
 export const configured = (Parent: Base) =>
   class extends Parent {
@@ -294,6 +268,7 @@ export const configured = (Parent: Base) =>
 /** Reserves a block of numbers at each start, and has no public field. The name of the object selects how. */
 export const numbering = (Parent: Base) =>
   class extends Parent {
+    static override readonly setupRuns = "every-start";
     #next = 0;
 
     constructor(ctx: DurableObjectState, env: Recorders) {

@@ -56,14 +56,6 @@ async function expectState(stage: StageOf<"tags"> | StageOf<"auction">, state: s
   }
 }
 
-const setup = story("setUpOnce", async ({ get, restart }) => {
-  await get().add();
-  await restart();
-  const before = await get().look();
-  await get().add();
-  return [before, await get().look()];
-});
-
 const distinctNumbers = story("numbering", async ({ get, restart }) => {
   const takeAnew = (): Promise<number> => restart().then(() => get().take());
   return new Set([await get().take(), await takeAnew(), await takeAnew()]).size;
@@ -210,8 +202,6 @@ export const stories = {
   }),
   getter: story("site", async ({ get }) => await (Reflect.get(get(), "title") as Promise<string>)),
   unstarted: story("hibernating", ({ get }) => get().fetch("http://site/")),
-  repeatableSetup: setup,
-  failingSetup: setup,
   slowStart: story("configured", async ({ get, restart }) => [
     await get().order(),
     await restart().then(() => get().order()),
