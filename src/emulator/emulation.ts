@@ -8,7 +8,7 @@
 
 import type { Env } from "../env.ts";
 import type { KeyValueNode } from "../kv-node.ts";
-import { ReplicatedObject } from "../node/replicated-object.ts";
+import { ReplicatedObject, runningNode } from "../node/replicated-object.ts";
 import { ClassObject } from "../replicated/class-object.ts";
 import { Replicated } from "../replicated/replicated.ts";
 import { Wrapped } from "../replicated/replicate.ts";
@@ -45,8 +45,15 @@ export interface Subject {
 
 /** The bindings whose objects are Raft nodes, the store's first. */
 export function nodeBindings({ classes }: Subject): readonly string[] {
-  const replicated = Object.keys(classes).filter((name) => isReplicated(classes[name]));
-  return "RAFT_NODE" in classes ? ["RAFT_NODE", ...replicated] : replicated;
+  const others = Object.keys(classes).filter(
+    (name) => name !== "RAFT_NODE" && (isReplicated(classes[name]) || isNodeClass(classes[name])),
+  );
+  return "RAFT_NODE" in classes ? ["RAFT_NODE", ...others] : others;
+}
+
+/** Whether the objects of a class are themselves nodes, as those of the store and of a user's state machine are. */
+export function isNodeClass(Class: Subject["classes"][string]): boolean {
+  return runningNode in Object(Class?.prototype);
 }
 
 export function isReplicated(Class: Subject["classes"][string]): boolean {

@@ -86,7 +86,7 @@ export function variablesOf(project: Project, { network, regions, token }: Emula
 
 /**
  * Returns the source of the generated entry module. An export by name takes precedence over `export *`, so the wrapped
- * node class replaces the project's own.
+ * classes replace the project's own.
  */
 function entryOf(project: Project, path: string, { network, clock = false }: Emulation): string {
   const wrappers = JSON.stringify(shippedModule(network ? "emulator/network/worker" : "emulator/live/index"));
@@ -95,12 +95,14 @@ function entryOf(project: Project, path: string, { network, clock = false }: Emu
   const { RAFT_NODE: nodeClass } = bound;
   const classes = Object.entries(bound).map(([binding, name]) => `${JSON.stringify(binding)}: own.${name}`);
   const worker = nodeClass === undefined || project.isShipped === true ? "own.default" : "withLocalStore(own.default)";
-  return `import { withLocalStore, wrapNode, wrapReplicatedClasses, wrapWorker } from ${wrappers};
-${clock ? clockOf(bound) : "const wrap = wrapNode;"}
+  const wrapped = (name: string, at: number): string =>
+    `const Class${at} = (${name === nodeClass} || isNodeClass(own.${name}) ? wrap : wrapOther)(own.${name});\nexport { Class${at} as ${name} };`;
+  return `import { isNodeClass, withLocalStore, wrapNode, wrapReplicatedClasses, wrapWorker } from ${wrappers};
+${clock ? clockPart() : "const wrap = wrapNode, wrapOther = (Class) => Class;"}
 import * as own from ${main};
 export { PlainObject as ${plainClass} } from ${wrappers};
 export * from ${main};
-${nodeClass === undefined ? "" : `const Node = wrap(own.${nodeClass});\nexport { Node as ${nodeClass} };`}
+${[...new Set(Object.values(bound))].map(wrapped).join("\n")}
 wrapReplicatedClasses(wrap);
 export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} }, isShipped: ${project.isShipped === true}, crons: ${JSON.stringify(project.crons ?? [])} });
 `;
@@ -110,10 +112,9 @@ export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} 
  * Returns the part of the entry module that lets a test move the clock. It must load after the emulated network, whose
  * time it shifts, and before the project's modules, which may keep a reference to `Date.now`.
  */
-function clockOf(bound: Readonly<Record<string, string>>): string {
-  const others = [...new Set(Object.values(bound))].filter((name) => name !== bound["RAFT_NODE"]);
+function clockPart(): string {
   return `import { addClockRoutes, classWithClock, nodeWithClock } from ${JSON.stringify(shippedModule("emulator/clock/index"))};
 addClockRoutes();
 const wrap = (Base) => wrapNode(nodeWithClock(Base));
-${others.map((name, at) => `const Class${at} = classWithClock(own.${name});\nexport { Class${at} as ${name} };`).join("\n")}`;
+const wrapOther = classWithClock;`;
 }

@@ -59,8 +59,9 @@ export interface GroupOptions {
    */
   readonly group?: string;
   /**
-   * The binding of a replicated class, such as `CART`. By default `leader` asks a binding in which the group is in
-   * use, or else `RAFT_NODE` or the first class. `stopLeader` stops a node in each class that has an object of this name.
+   * The binding of a replicated class or a state machine, such as `CART`. The default is the binding in which the group is in
+   * use, or else `RAFT_NODE` or the first class. If several classes use an object of this name, `stopLeader` stops a node in
+   * each. If a state machine's binding and another one could be meant, the call throws.
    */
   readonly binding?: string;
 }
@@ -228,10 +229,15 @@ function testCluster(first: Running, statePath: string): TestCluster {
   let used = new UsedGroups();
   const { url } = first;
   const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
-  const findLeader = async (options: GroupOptions = {}): Promise<{ node: TestNode; group: string }> => {
-    const { group, binding } = await used.choose(running.host, options, hasStore(hostOf(running.release.project)));
+  const findLeader = async (options: GroupOptions = {}): Promise<{ node: TestNode; path: string }> => {
+    const { group, binding, isShared } = await used.choose(
+      running.host,
+      options,
+      hasStore(hostOf(running.release.project)),
+    );
     const query = new URLSearchParams({ exact: "", ...(binding !== undefined && { binding }) }).toString();
-    return { group, node: JSON.parse(await control(running.host, "GET", `leader/${group}?${query}`)) as TestNode };
+    const node = JSON.parse(await control(running.host, "GET", `leader/${group}?${query}`)) as TestNode;
+    return { node, path: `nodes/${group}/${node.id}${queryOf("binding", isShared === true ? undefined : binding)}` };
   };
   const stop = async (): Promise<void> => {
     await running.stop();
@@ -250,8 +256,7 @@ function testCluster(first: Running, statePath: string): TestCluster {
     },
     leader: async (options) => (await findLeader(options)).node,
     stopLeader: async (options = {}) => {
-      const { node, group } = await findLeader(options);
-      const path = `nodes/${group}/${node.id}${queryOf("binding", options.binding)}`;
+      const { node, path } = await findLeader(options);
       await control(running.host, "POST", path, { fault: "stopped" });
       return node;
     },

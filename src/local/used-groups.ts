@@ -10,6 +10,12 @@ interface Choice {
   readonly binding?: string | undefined;
 }
 
+interface Chosen extends Choice {
+  readonly group: string;
+  /** Whether replicated objects of this name are in use in other classes too. */
+  readonly isShared?: boolean;
+}
+
 const maxNamed = 5;
 
 /**
@@ -39,11 +45,7 @@ export class UsedGroups {
    * @param hasStore whether the project binds `RAFT_NODE`. A test may call a replicated object and then stop the leader of a
    *   store that it has not used yet, so other classes then count only if the call names a group or a binding
    */
-  async choose(
-    host: Address,
-    { group: name, binding }: Choice,
-    hasStore: boolean,
-  ): Promise<Choice & { readonly group: string }> {
+  async choose(host: Address, { group: name, binding }: Choice, hasStore: boolean): Promise<Chosen> {
     await this.collect(host);
     const all = [...this.known.values()];
     const wanted = binding ?? (hasStore && name === undefined ? "RAFT_NODE" : undefined);
@@ -55,7 +57,12 @@ export class UsedGroups {
       );
     }
     const found = used.filter((one) => one.group === group);
-    return found.find((one) => one.binding === "RAFT_NODE") ?? found[0] ?? { group, binding };
+    if (found.length > 1 && found.some((one) => !one.isObject && one.binding !== "RAFT_NODE")) {
+      const bindings = found.map((one) => one.binding).join(" and ");
+      throw new Error(`${bindings} each have a group ${name ?? group}. Say which one you mean, with { binding: "…" }.`);
+    }
+    const chosen = found.find((one) => one.binding === "RAFT_NODE") ?? found[0];
+    return { group, binding: chosen?.binding ?? wanted, isShared: found.length > 1 };
   }
 }
 

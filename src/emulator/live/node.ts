@@ -8,6 +8,7 @@
  */
 
 import type { Env } from "../../env.ts";
+import { withOwnBinding } from "../../node/base/own-binding.ts";
 import { machinePaths } from "../../node/calls/client-calls.ts";
 import { runningNode } from "../../node/replicated-object.ts";
 import { decodeFrame } from "../../node/transport/frame.ts";
@@ -30,7 +31,8 @@ const ownCallsEndMs = 20;
 export function liveNode(Node: NodeClass): NodeClass {
   return class extends Node {
     constructor(given: DurableObjectState, env: Env, ctx = given) {
-      super(given, { ...env, RAFT_NODE: liveNetwork(env.RAFT_NODE, ctx.id, () => this.#showLog()) }, ctx);
+      const { RAFT_NODE: nodes } = withOwnBinding(ctx.id, env);
+      super(given, { ...env, RAFT_NODE: liveNetwork(nodes, ctx.id, () => this.#showLog()) }, ctx);
     }
 
     override async fetch(request: Request): Promise<Response> {

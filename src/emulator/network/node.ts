@@ -8,6 +8,7 @@
  */
 
 import { type Env, readMembers } from "../../env.ts";
+import { withOwnBinding } from "../../node/base/own-binding.ts";
 import type { NodeClass } from "../emulation.ts";
 import { depthHeader, namespaceOnNetwork } from "./calls.ts";
 import { CallSlots, type Context, contexts } from "./context.ts";
@@ -23,7 +24,8 @@ export function nodeOnNetwork(Node: NodeClass): NodeClass {
 
     constructor(given: DurableObjectState, env: Env, ctx = given) {
       const context = new ObjectContext(ctx, env);
-      super(given, { ...env, RAFT_NODE: namespaceOnNetwork(env.RAFT_NODE, () => context) }, ctx);
+      const { RAFT_NODE: nodes } = withOwnBinding(ctx.id, env);
+      super(given, { ...env, RAFT_NODE: namespaceOnNetwork(nodes, () => context) }, ctx);
       this.#context = context;
     }
 

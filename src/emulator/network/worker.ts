@@ -15,7 +15,7 @@ import { separateIsolates, serveAtEdge, triggerAtEdge } from "./edge.ts";
 import { nodeOnNetwork } from "./node.ts";
 import { world } from "./world.ts";
 
-export { PlainObject, withLocalStore, wrapReplicatedClasses } from "../live/index.ts";
+export { isNodeClass, PlainObject, withLocalStore, wrapReplicatedClasses } from "../live/index.ts";
 
 export function wrapNode(Node: NodeClass): NodeClass {
   return nodeOnNetwork(liveNode(Node));
