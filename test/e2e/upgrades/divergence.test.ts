@@ -49,10 +49,9 @@ test("a write that one node has lost is back after the upgrade", async () => {
   const count = { get: { prefix: "a/", revision: 2, count_only: true } };
   await transact([{ put: { key: "paid", value: "yes" } }, ...Array.from({ length: 127 }, () => count)]);
   expect(await paid()).toEqual(["yes", "yes", "no"]);
-  for (const id of all.toReversed()) {
-    await cluster.deploy("present", id);
-    await cluster.untilReady(...all);
-  }
+  await Promise.all(cluster.nodes.map((node) => node.stop()));
+  await cluster.deploy("present", ...all);
+  await cluster.untilReady(...all);
   await expect.poll(paid, patience).toEqual(["yes", "yes", "yes"]);
   const rebuilt = cluster.lines.filter((line) => line.includes('"state":"rebuilt"'));
   expect(rebuilt).toHaveLength(1);

@@ -1,4 +1,4 @@
-/** Upgrades a whole deployment and rolls it back to the release that `RAFT_FORMAT` names, using every face each time. */
+/** Upgrades a whole deployment from 0.3.0 by way of the previous release, and rolls it back, using every face each time. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,6 +8,7 @@ import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../../src/client/index.ts";
 import { writeApplication } from "../../released/bundle.ts";
+import { previousRelease } from "../../released/nodes.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { type LocalCluster, startTestCluster } from "../../support/test-cluster.ts";
 import { patience } from "../patience.ts";
@@ -97,16 +98,13 @@ async function watchFromTheStart(): Promise<string[]> {
 }
 
 test.each([
-  ["1-release", "05641c9", { RAFT_FORMAT: "0.3" }],
-  ["2-upgrade", undefined, { RAFT_FORMAT: "0.3" }],
-  ["3-rollback", "05641c9", { RAFT_FORMAT: "0.3" }],
-  ["4-upgrade", undefined, { RAFT_FORMAT: "0.4" }],
-  ["5-rollback", "d354855a", { RAFT_FORMAT: "0.4" }],
-  ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
-  ["7-rollback", "bcd86d5d", { RAFT_FORMAT: "0.5" }],
-  ["8-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
-  ["9-upgrade", undefined, { RAFT_FORMAT: "0.8" }],
-  ["a-rollback", "12ab63c8", { RAFT_FORMAT: "0.8" }],
+  ["1-release", "05641c9", {}],
+  ["2-previous", previousRelease, {}],
+  ["3-upgrade", undefined, {}],
+  ["4-rollback", previousRelease, {}],
+  ["5-rollback", previousRelease, { RAFT_FORMAT: "0.8" }],
+  ["6-upgrade", undefined, { RAFT_FORMAT: "0.8" }],
+  ["7-rollback", previousRelease, { RAFT_FORMAT: "0.8" }],
 ])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
   // A relative entry is bundled only once, however often it is deployed.
   const [statePath, entry] = [join(folder, "state"), relative(projectPath, writeApplication(commit, folder))];

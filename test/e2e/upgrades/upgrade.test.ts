@@ -1,6 +1,6 @@
-/** Upgrades a group from a release node by node, with a rollback in between, while clients use it. */
+/** Upgrades a group from the previous release node by node, with a rollback in between, while clients use it. */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { clusterTimeoutMs } from "../../chaos/client-api.ts";
 import { etcdApi } from "../../chaos/etcd-api.ts";
 import { heldLocks, readEverything, watchersBehind } from "../../chaos/final-state.ts";
@@ -12,9 +12,8 @@ import { restApi } from "../../chaos/rest-api.ts";
 import { restWatch } from "../../chaos/rest-watch.ts";
 import { checkRun, checkLocks, checkWatchers } from "../../chaos/verdict.ts";
 import { Watcher } from "../../chaos/watchers.ts";
-import { releases } from "../../released/nodes.ts";
+import { previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
-import { isLong } from "../../support/extent.ts";
 import { CountingClient } from "../counting-client.ts";
 import { MixedCluster, type Release } from "./mixed-cluster.ts";
 import { patience } from "../patience.ts";
@@ -31,13 +30,13 @@ interface GroupView {
 }
 
 /** Waits until the group is quiescent, and compares the tables on the nodes' disks. */
-async function expectEqualTables(asMerged = true): Promise<void> {
+async function expectEqualTables(): Promise<void> {
   const quiescent = async (): Promise<unknown> => {
     const view = (await cluster.call("GET", "/v1/cluster")) as GroupView | null;
     return view?.nodes.map((node) => node.quiescent);
   };
   await expect.poll(quiescent, { ...patience, interval: 100 }).toEqual([true, true, true]);
-  const [first = [], ...others] = cluster.nodes.map((node) => node.rows(asMerged));
+  const [first = [], ...others] = cluster.nodes.map((node) => node.rows());
   expect(first.length).toBeGreaterThan(50);
   for (const rows of others) expect(rows).toEqual(first);
 }
@@ -57,115 +56,105 @@ async function ask(
   return typeof outcome === "object" ? outcome : { status: 0, text: outcome };
 }
 
-// test/released upgrades from every release in virtual time, and rollback.test.ts and divergence.test.ts run those between in workerd.
-const commits = releases.filter((_, at) => isLong || at === 0 || at === releases.length - 1);
+beforeAll(async () => {
+  cluster = await MixedCluster.make(previousRelease);
+  await cluster.deploy("released", ...all);
+  await cluster.untilReady(...all);
+});
 
-describe.each(commits)("from %s", (commit) => {
-  const canRollBack = releases.indexOf(commit) >= releases.indexOf("05641c9");
+afterAll(async () => {
+  await cluster.stop();
+});
 
-  beforeAll(async () => {
-    cluster = await MixedCluster.make(commit);
-    await cluster.deploy("released", ...all);
+test("clients see one consistent store throughout the upgrade", async () => {
+  const record = new Record();
+  const urls = (): readonly string[] => cluster.urls();
+  const load = new Load({ record, apis: [restApi, etcdApi], nodeIds: all, urls }, seed);
+  const locks = ["l1", "l2"].map((id) => new LockClient(id, new Random(seed, id), urls));
+  const watchers = ["w1", "w2"].map((id) => new Watcher(id, restWatch, new Random(seed, id), urls));
+  const counting = [1, 5, 25].map((lines) => new CountingClient(`counter-${lines}`, lines, urls));
+  const writers = [load, ...locks, ...counting];
+  const clients = Promise.all([load.run(3), ...[...locks, ...watchers, ...counting].map((client) => client.run())]);
+  /** Waits until each counting client has had another batch acknowledged by the present mixture of releases. */
+  const untilUsed = async (): Promise<void> => {
+    const before = counting.map(({ count }) => count);
+    await expect.poll(() => counting.every(({ count }, at) => count > before[at]!), patience).toBe(true);
+  };
+  const deploy = async (release: Release, ...ids: readonly string[]): Promise<void> => {
+    await cluster.deploy(release, ...ids);
     await cluster.untilReady(...all);
-  });
-
-  afterAll(async () => {
-    await cluster.stop();
-  });
-
-  test("clients see one consistent store throughout the upgrade", async () => {
-    const record = new Record();
-    const urls = (): readonly string[] => cluster.urls();
-    const load = new Load({ record, apis: [restApi, etcdApi], nodeIds: all, urls }, seed);
-    const locks = ["l1", "l2"].map((id) => new LockClient(id, new Random(seed, id), urls));
-    const watchers = ["w1", "w2"].map((id) => new Watcher(id, restWatch, new Random(seed, id), urls));
-    const counting = [1, 5, 25].map((lines) => new CountingClient(`counter-${lines}`, lines, urls));
-    const writers = [load, ...locks, ...counting];
-    const clients = Promise.all([load.run(3), ...[...locks, ...watchers, ...counting].map((client) => client.run())]);
-    /** Waits until each counting client has had another batch acknowledged by the present mixture of releases. */
-    const untilUsed = async (): Promise<void> => {
-      const before = counting.map(({ count }) => count);
-      await expect.poll(() => counting.every(({ count }, at) => count > before[at]!), patience).toBe(true);
-    };
-    const deploy = async (release: Release, ...ids: readonly string[]): Promise<void> => {
-      await cluster.deploy(release, ...ids);
-      await cluster.untilReady(...all);
-      await untilUsed();
-    };
     await untilUsed();
-    await deploy("present", "n1");
-    await deploy("present", "n2");
-    for (const client of writers) client.hush(true);
-    // Before 0.3.0 an outcome can depend on merges of the index, so those must be equal too.
-    await expectEqualTables(canRollBack);
-    for (const client of writers) client.hush(false);
-    await deploy("released", "n1");
-    await deploy("present", "n1", "n3");
-    for (const client of writers) client.stop();
-    await readEverything(cluster, load.rounds, record);
-    const behind = await watchersBehind(cluster, watchers);
-    for (const watcher of watchers) watcher.stop();
-    await clients;
-    const verdicts = [
-      ...checkRun(record, cluster.leaderships),
-      checkWatchers(watchers, record, behind),
-      checkLocks(locks, await heldLocks(cluster)),
-    ];
-    expect(verdicts.flatMap(({ findings }) => findings)).toEqual([]);
-    expect(counting.flatMap(({ findings }) => findings)).toEqual([]);
-    expect(counting.map(({ count }) => count)).not.toContain(0);
-    await expectEqualTables();
-  });
+  };
+  await untilUsed();
+  await deploy("present", "n1");
+  await deploy("present", "n2");
+  for (const client of writers) client.hush(true);
+  await expectEqualTables();
+  for (const client of writers) client.hush(false);
+  await deploy("released", "n1");
+  await deploy("present", "n1", "n3");
+  for (const client of writers) client.stop();
+  await readEverything(cluster, load.rounds, record);
+  const behind = await watchersBehind(cluster, watchers);
+  for (const watcher of watchers) watcher.stop();
+  await clients;
+  const verdicts = [
+    ...checkRun(record, cluster.leaderships),
+    checkWatchers(watchers, record, behind),
+    checkLocks(locks, await heldLocks(cluster)),
+  ];
+  expect(verdicts.flatMap(({ findings }) => findings)).toEqual([]);
+  expect(counting.flatMap(({ findings }) => findings)).toEqual([]);
+  expect(counting.map(({ count }) => count)).not.toContain(0);
+  await expectEqualTables();
+});
 
-  test("after the upgrade a repeated batch takes effect once", async () => {
-    const opened = async (): Promise<string> => (await ask("n2", "POST", "sessions", "{}")).text;
-    await expect.poll(opened, patience).toContain('"id"');
-    const { id } = JSON.parse(await opened()) as { readonly id: string };
-    const add = async (lines: number, key: string): Promise<void> => {
-      const headers = { "idempotency-key": key, "idempotency-session": id };
-      const body = '{"increment":{"key":"mended"}}\n'.repeat(lines);
-      const codes = async (): Promise<unknown> => {
-        const { status, text } = await ask("n2", "POST", "batch", body, headers);
-        return [status, ...new Set(text.match(/"code":"(?!result_forgotten)\w+"/g))];
-      };
-      // A busy machine may need several attempts for all lines.
-      await expect.poll(codes, patience).toEqual([200]);
+test("after the upgrade a repeated batch takes effect once", async () => {
+  const opened = async (): Promise<string> => (await ask("n2", "POST", "sessions", "{}")).text;
+  await expect.poll(opened, patience).toContain('"id"');
+  const { id } = JSON.parse(await opened()) as { readonly id: string };
+  const add = async (lines: number, key: string): Promise<void> => {
+    const headers = { "idempotency-key": key, "idempotency-session": id };
+    const body = '{"increment":{"key":"mended"}}\n'.repeat(lines);
+    const codes = async (): Promise<unknown> => {
+      const { status, text } = await ask("n2", "POST", "batch", body, headers);
+      return [status, ...new Set(text.match(/"code":"(?!result_forgotten)\w+"/g))];
     };
-    // These are more lines than a session remembers with their results. The first release applies the forgotten ones again.
-    await add(1000, "lost");
-    await add(200, "later");
-    await add(1000, "lost");
-    const count = async (): Promise<string> => (await ask("n2", "GET", "kv/mended")).text;
-    await expect.poll(count, patience).toBe("1200");
-  });
+    // A busy machine may need several attempts for all lines.
+    await expect.poll(codes, patience).toEqual([200]);
+  };
+  // These are more lines than a session remembers with their results.
+  await add(1000, "lost");
+  await add(200, "later");
+  await add(1000, "lost");
+  const count = async (): Promise<string> => (await ask("n2", "GET", "kv/mended")).text;
+  await expect.poll(count, patience).toBe("1200");
+});
 
-  test("nodes that go back afterwards lose nothing", async () => {
-    const write = async (node: string, value: string): Promise<number> =>
-      (await ask(node, "PUT", "kv/value", value)).status;
-    const untilWritten = async (node: string, value: string): Promise<void> => {
-      await expect.poll(() => write(node, value), patience).toBeOneOf([200, 201]);
-    };
-    const expectRefused = async (node: string): Promise<void> => expect(await write(node, "3")).toBeOneOf([0, 503]);
-    await untilWritten("n3", "1");
-    await cluster.deploy("released", "n1");
-    await untilWritten("n3", "2");
-    const expectRead = async (node: string, value: string): Promise<void> => {
-      const read = await ask(node, "GET", "kv/value");
-      expect(read.status === 200 ? read.text : value).toBe(value);
-    };
-    await expectRead("n1", "2");
-    await cluster.deploy("released", "n2");
-    for (const node of all) {
-      // The releases from 0.3.0 on read all that today's code writes under their `RAFT_FORMAT`.
-      await (canRollBack ? untilWritten(node, "2") : expectRefused(node));
-      // A leader may still answer for the rest of its lease.
-      await expectRead(node, "2");
-    }
-    await cluster.deploy("present", "n1", "n2");
-    await cluster.untilReady(...all);
-    await untilWritten("n1", "4");
-    const count = async (): Promise<string> => (await ask("n1", "GET", "kv/mended")).text;
-    await expect.poll(count, patience).toBe("1200");
-    await expectEqualTables();
-  });
+test("nodes that go back afterwards lose nothing", async () => {
+  const write = async (node: string, value: string): Promise<number> =>
+    (await ask(node, "PUT", "kv/value", value)).status;
+  const untilWritten = async (node: string, value: string): Promise<void> => {
+    await expect.poll(() => write(node, value), patience).toBeOneOf([200, 201]);
+  };
+  await untilWritten("n3", "1");
+  await cluster.deploy("released", "n1");
+  await untilWritten("n3", "2");
+  const expectRead = async (node: string, value: string): Promise<void> => {
+    const read = await ask(node, "GET", "kv/value");
+    expect(read.status === 200 ? read.text : value).toBe(value);
+  };
+  await expectRead("n1", "2");
+  await cluster.deploy("released", "n2");
+  for (const node of all) {
+    await untilWritten(node, "2");
+    // A leader may still answer for the rest of its lease.
+    await expectRead(node, "2");
+  }
+  await cluster.deploy("present", "n1", "n2");
+  await cluster.untilReady(...all);
+  await untilWritten("n1", "4");
+  const count = async (): Promise<string> => (await ask("n1", "GET", "kv/mended")).text;
+  await expect.poll(count, patience).toBe("1200");
+  await expectEqualTables();
 });

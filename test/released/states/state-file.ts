@@ -1,7 +1,7 @@
-/** Saves the storage of all objects of a simulated deployment in a file, from which another deployment can start. */
+/** Starts a simulated deployment from a file with the storage of all objects that a release has left. */
 
-import { readFileSync, writeFileSync } from "node:fs";
-import { brotliCompressSync, brotliDecompressSync } from "node:zlib";
+import { readFileSync } from "node:fs";
+import { brotliDecompressSync } from "node:zlib";
 import type { World } from "../../world/world.ts";
 
 /** The first line of the file. The pages of each object's database follow it, in the order of `objects`. */
@@ -10,20 +10,6 @@ interface Header<Notes> {
   readonly objects: readonly { readonly name: string; readonly alarmAtMs: number | null; readonly bytes: number }[];
   /** What the clients know, such as tokens and lease ids. */
   readonly notes: Notes;
-}
-
-/** Throws if the file exists, because a recorded state must stay as its release wrote it. */
-export function saveState(world: World, file: string, notes: object): void {
-  const stored = [...world.objects.values()].map(({ name, alarmAtMs, sql }) => ({
-    name,
-    alarmAtMs,
-    pages: sql.serialize(),
-  }));
-  const objects = stored.map(({ pages, ...object }) => ({ ...object, bytes: pages.length }));
-  const header: Header<object> = { nowMs: world.nowMs, objects, notes };
-  const parts = [new TextEncoder().encode(`${JSON.stringify(header)}\n`), ...stored.map(({ pages }) => pages)];
-  const whole = Uint8Array.from(parts.flatMap((part) => Array.from(part)));
-  writeFileSync(file, brotliCompressSync(whole), { flag: "wx" });
 }
 
 /** Fills an unused deployment, at the time at which the state was saved. Returns the notes. */

@@ -78,20 +78,16 @@ export const features: Readonly<Record<string, Feature>> = {
   },
 
   async collection(user, at) {
-    // "An upgrade can correct results": 0.5.0 stores a hidden field first, and later releases store it last.
-    const hidden = user.stage.isEarly ? {} : { card: user.secret };
-    await user.raft.putJson(`${at}members/ada`, { name: "Ada", plan: "pro", ...hidden });
+    await user.raft.putJson(`${at}members/ada`, { name: "Ada", plan: "pro", card: user.secret });
     const schema = z.object({ name: z.string(), plan: z.enum(["free", "pro"]).catch("free") });
     const members = () => user.raft.collection(`${at}members/`, schema);
     user.see(await members().update("ada", (member) => ({ plan: "free" as const, ...member, name: "Ada L." })));
     return () => user.raft.getJson(`${at}members/ada`);
   },
 
-  /** Tenants number their orders alike. 0.5.0 confuses those of tenants with a common prefix, and shows them to its readers. */
+  /** Tenants number their orders alike. */
   async receipt(user, at) {
-    const [idempotencyKey, result] = user.stage.isEarly
-      ? [`early/${at}`, at]
-      : [at.slice(user.prefix.length), user.secret];
+    const [idempotencyKey, result] = [at.slice(user.prefix.length), user.secret];
     const order = () =>
       user.raft.transaction((tx) => tx.increment(`${at}order`).then(() => result), {
         idempotencyKey,
@@ -129,14 +125,12 @@ export const features: Readonly<Record<string, Feature>> = {
     const callers = 3;
     const isTurn = ({ key }: { key: string }): boolean => key.startsWith("_raft/") && key.endsWith("/turn");
     const span = user.prefix === "" ? { all: true as const } : { prefix: user.prefix };
-    // Nodes of 0.5.0 list turns, whichever client asks.
-    const nodesHide = !user.stage.isEarly;
     using watch = await user.raft.watch(span);
     let disturbances = 0;
     const take = (caller: number) =>
       user.raft.transaction(async (tx) => {
         const entries = await tx.list({ prefix: user.prefix });
-        assert.ok(!nodesHide || !entries.some(isTurn), "a transaction has listed a turn");
+        assert.ok(!entries.some(isTurn), "a transaction has listed a turn");
         // The first caller loses twice in any case, so its third run has a turn.
         if (caller === 0 && (disturbances += 1) <= 2) await user.raft.put(`${at}visitor`, "");
         const seat = entries.filter(({ key }) => key.startsWith(`${at}seats/`)).length + 1;
@@ -147,7 +141,7 @@ export const features: Readonly<Record<string, Feature>> = {
     for (let seen = 0; seen < callers;) {
       const message = await watch.next();
       const changes = message?.type === "changes" ? message.changes : assert.fail("the watch has ended");
-      assert.ok(!nodesHide || !changes.some(({ entry }) => isTurn(entry)), "a watch has shown a turn");
+      assert.ok(!changes.some(({ entry }) => isTurn(entry)), "a watch has shown a turn");
       seen += changes.filter(({ entry }) => entry.key.startsWith(`${at}seats/`)).length;
     }
     return async () => user.see(await user.raft.list({ prefix: `${at}seats/` }));

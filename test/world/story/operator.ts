@@ -13,8 +13,8 @@ import type { Transcript } from "./transcript.ts";
 
 /** The manual asks for a time some seconds away from a change, because clocks can lag. */
 const marginMs = 1500;
-/** The newest format of the releases that the story begins with. A deployment that rolls its nodes back must not have raised it. */
-const formerFormat = "0.5";
+/** The `RAFT_FORMAT` that the page on upgrading asks for. */
+const format = "0.8";
 /** The features whose users hold revisions. */
 const numbered = ["fence", "etag", "cache"];
 
@@ -173,7 +173,6 @@ async function upgrade(story: Story): Promise<void> {
     await story.meanwhile(story.operate((site) => site.install(part, presentCode, story.strategy)));
     await Promise.all([story.eachGuest((guest) => guest.talk()), ...neighbours.map((tenant) => tenant.audit())]);
   }
-  story.isEarly = false;
   await story.site.sleep(3 * minute);
   await story.raftctl("status --all");
   await Promise.all([solo.use("seats"), ...neighbours.map((tenant) => tenant.use("receipt"))]);
@@ -196,7 +195,7 @@ async function arrive(story: Story): Promise<void> {
   await story.audit();
 }
 
-/** The twin runs today's code in one deployment, with one voter for speed. The other begins at 0.6.0, or for every fourth seed at 0.5.0. */
+/** The twin runs today's code in one deployment, with one voter for speed. The other begins at the previous release. */
 export async function tellStory(
   seed: number,
   { isTwin }: { readonly isTwin: boolean },
@@ -204,16 +203,15 @@ export async function tellStory(
   const shared = { seed, usage: new Usage(), bucket: fakeBucket() };
   const folder = mkdtempSync(`${tmpdir()}/story-`);
   using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
-  const isEarly = seed % 4 === 0;
-  const code = isTwin ? presentCode : await loadFormerCode(isEarly ? "9f29c3bf" : "e4259999", `story${seed}`);
+  const code = isTwin ? presentCode : await loadFormerCode(`story${seed}`);
   const first = new Site({
     ...shared,
     name: "first",
     code,
     isClosed: false,
-    ...(isTwin ? { layout: { regions: ["weur"] } } : { format: formerFormat }),
+    ...(isTwin ? { layout: { regions: ["weur"] } } : { format }),
   });
-  const story = Object.assign(new Story(first, seed, folder, isTwin), { isEarly });
+  const story = new Story(first, seed, folder, isTwin);
   const later = story.random.shuffle(Object.entries(operations));
   const earlier = later.splice(0, story.random.below(later.length + 1));
   const begin = async (): Promise<void> => {
@@ -226,14 +224,13 @@ export async function tellStory(
     await story.site.sleep(first.nowMs + hour - story.site.nowMs);
     await story.chapter("move the deployment", arrive);
     for (const [name, tell] of later) await story.chapter(name, tell);
-    await story.chapter("the end", () => (isEarly ? story.audit() : rollBackNodes(story, code)));
+    await story.chapter("the end", () => rollBackNodes(story, code));
   };
   if (isTwin) {
     await play(first, () => begin().then(finish));
   } else {
     await play(first, begin);
-    const format = isEarly ? {} : { format: formerFormat };
-    story.enter(new Site({ ...shared, ...format, name: "second", code: presentCode, isClosed: true }));
+    story.enter(new Site({ ...shared, format, name: "second", code: presentCode, isClosed: true }));
     await play(story.site, finish);
   }
   return { usage: shared.usage, transcript: story.transcript };

@@ -12,7 +12,7 @@ import { type Replica, replicas, replicate, Replicated } from "../../../src/inde
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
 import { latin1FromBytes } from "../../../src/kv/key-text.ts";
-import { loadClient, loadRelease, loadReplicated } from "../../released/nodes.ts";
+import { loadClient, loadRelease, loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Isolate } from "../../system/isolate.ts";
@@ -25,7 +25,6 @@ import { SimulatedProcess } from "./process.ts";
 import { type Binding, bindings, classesOn, type Room, roomOf } from "./rooms.ts";
 
 export type Strategy = "deferred" | "immediate";
-export type Release = "9f29c3bf" | "e4259999";
 
 export interface Code {
   readonly connect: typeof connect;
@@ -44,11 +43,11 @@ export const presentCode: Code = {
 };
 
 /** @param name gives a Worker with memory of its own */
-export async function loadFormerCode(commit: Release, name: string): Promise<Code> {
+export async function loadFormerCode(name: string): Promise<Code> {
   const [worker, client, library] = await Promise.all([
-    loadRelease(commit, name),
-    loadClient(commit),
-    loadReplicated(commit),
+    loadRelease(previousRelease, name),
+    loadClient(previousRelease),
+    loadReplicated(previousRelease),
   ]);
   return {
     connect: client.connect,
@@ -81,7 +80,7 @@ interface SiteSettings {
   readonly usage: Usage;
   readonly isClosed: boolean;
   readonly layout?: Layout;
-  /** Default: that of a new project. */
+  /** The `RAFT_FORMAT` for the previous release. */
   readonly format?: string;
 }
 

@@ -37,7 +37,6 @@ export class Story implements Stage {
   readonly tenants: Tenant[] = [];
   readonly guests = bindings.map((binding) => new Guest(binding, this));
   site: Site;
-  isEarly = false;
   private readonly isTwin: boolean;
   private readonly planned: string[] = [];
   /** The group of each tenant in the operated deployment. The twin stops the same tenants, although none of its own has moved. */

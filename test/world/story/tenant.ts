@@ -15,8 +15,6 @@ export interface Home {
 export interface Stage {
   readonly site: Site;
   readonly transcript: Transcript;
-  /** Whether a part of the disturbed deployment may still run 0.5.0. */
-  readonly isEarly: boolean;
 }
 
 /** Errors have no stack in virtual time, so their messages say where they were thrown. */

@@ -1,0 +1,107 @@
+/**
+ * Tests counts, limits and permits in a deploy and its rollback, in which each request meets a Worker of either release.
+ *
+ * Without `RAFT_FORMAT`, nodes of the previous release refuse some commands of a new Worker. That may cause errors, but
+ * never a wrong count.
+ */
+
+import { describe, expect, test } from "vitest";
+import { createApp } from "../../../src/app.ts";
+import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
+import { KeyValueNode } from "../../../src/kv-node.ts";
+import { loadRelease, previousRelease } from "../../released/nodes.ts";
+import { extent } from "../../support/extent.ts";
+import { Isolate } from "../../system/isolate.ts";
+import { atRandom, every } from "../benchmark/scenes.ts";
+import type { Place } from "../map.ts";
+import { fetchFrom } from "../transports.ts";
+import { hour, inProject, type World } from "../world.ts";
+
+const calls = 90;
+let runs = 0;
+
+/** Makes the calls while the nodes get today's code one by one, and go back. Returns the results of those that succeed. */
+async function duringDeploy<Result>(
+  format: string | undefined,
+  seed: number,
+  call: (raft: RaftClient, at: number, world: World) => Promise<Result>,
+  check: (results: readonly Result[], raft: RaftClient) => Promise<void> | void,
+): Promise<void> {
+  const released = await loadRelease(previousRelease, `mixed${(runs += 1)}`);
+  await inProject({ seed, nodeClass: released.KeyValueNode, vars: { RAFT_FORMAT: format } }, async (world) => {
+    const { random } = world;
+    const workers = [released.default, createApp()].map((app) => {
+      const name = world.nameIsolate("@weur");
+      return fetchFrom(world, "@weur" as Place, new Isolate(name, world.envOf(name), world.timeline, app));
+    });
+    const fetch: Fetch = async (url, init) => {
+      const response = await random.pick(workers)(url, init);
+      if (random.chance(0.2)) throw new Error("the response is lost");
+      return response;
+    };
+    const created = await world.ask("weur", "POST", "tokens", { body: '{"name":"shop","role":"writer"}' });
+    const { token } = created.json as { token: string };
+    const raft = connect({ url: "http://localhost", token, fetch, timeoutMs: 60_000 });
+    const deploys = [KeyValueNode, released.KeyValueNode].flatMap((nodeClass) =>
+      random.shuffle(["n1", "n2", "n3"]).map((id) => [id, nodeClass] as const),
+    );
+    const results = await every(world, atRandom(world, 10), calls, (at) => {
+      const [id, nodeClass] = (at % 12 === 11 && deploys.shift()) || [];
+      if (id !== undefined) Object.assign(world.object(`default/${id}`), { nodeClass }).crash();
+      return call(raft, at, world);
+    });
+    await check(results, raft);
+  });
+}
+
+const seeds = Array.from({ length: extent({ share: 1, all: 10 }) }, (_, at) => at + 1);
+
+describe.each(["0.8", undefined].flatMap((format) => seeds.map((seed) => [format, seed] as const)))(
+  "with RAFT_FORMAT %s and seed %i",
+  (format, seed) => {
+    test("each increment of a token takes effect once", () =>
+      duringDeploy(
+        format,
+        seed,
+        (raft) => raft.increment("n"),
+        async (results, raft) => {
+          expect(new Set(results.map(({ value }) => value)).size).toBe(calls);
+          expect(await raft.getText("n")).toBe(`${calls}`);
+        },
+      ));
+
+    test.each([
+      ["fixed", false],
+      ["sliding", true],
+    ])("a %s limit admits exactly its maximum", (_, sliding) =>
+      duringDeploy(
+        format,
+        seed,
+        (raft) => raft.limit("ada", { max: 70, windowMs: hour, sliding }),
+        (results) => expect(results.filter(({ allowed }) => allowed)).toHaveLength(70),
+      ),
+    );
+
+    test("no more callers than slots hold a permit, and none is left in the queue", () => {
+      let holders = 0;
+      const hold = async (world: World): Promise<number> => {
+        const seen = (holders += 1);
+        await world.sleep(400);
+        holders -= 1;
+        return seen;
+      };
+      return duringDeploy(
+        format,
+        seed,
+        (raft, _, world) =>
+          raft
+            .withPermit("gpu", { slots: 2, waitMs: 0 }, () => hold(world))
+            .catch(({ code }: { code: string }) => code),
+        async (results, raft) => {
+          expect(new Set(results)).toEqual(new Set([1, 2, "lock_held"]));
+          expect((await raft.list({ prefix: "_raft/gpu/" })).entries).toEqual([]);
+        },
+      );
+    });
+  },
+);
