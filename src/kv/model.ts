@@ -114,7 +114,6 @@ export interface IncrementOperation {
   readonly key: Uint8Array;
   /** A signed 64-bit integer in decimal digits. */
   readonly delta: string;
-  /** Nodes of 0.1.0 refuse an increment with limits. */
   readonly limits?: IncrementLimits;
 }
 

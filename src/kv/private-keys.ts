@@ -66,10 +66,7 @@ export const privateKinds = {
    * single prefix gives access to it.
    */
   authorReceipt: { ...usual, access: "author" },
-  /**
-   * An empty key at the place where 0.5.0 looks for the receipt that is now an `authorReceipt`. It keeps 0.5.0 from
-   * running the transaction again.
-   */
+  /** An empty key at the shared key of an `authorReceipt`. It stops the commit of a wider token that is already running. */
   marker: { ...running, shown: "never" },
   /**
    * A count of a rate limit. A restore does not compare it, because even callers that write no other key keep changing

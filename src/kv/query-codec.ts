@@ -75,9 +75,9 @@ const kinds = [
   "leaseGrant",
   "renewals",
 ] as const satisfies readonly Query["kind"][];
-/** The flag for `withUpdates`, in the byte of the kind. Nodes before 0.2.0 refuse a query with this flag. */
+/** The flag for `withUpdates`, in the byte of the kind. */
 const hasUpdates = 128;
-/** The flag for `inClusterTime`, in the same byte. Nodes before 0.5.0 refuse a query with this flag. */
+/** The flag for `inClusterTime`, in the same byte. */
 const hasClusterTime = 64;
 
 /** Encodes a query without checking the store's limits. `decodeQuery` checks them. */
@@ -226,7 +226,6 @@ function writeListQuery(writer: ByteWriter, list: ListQuery): void {
   writer.u8((list.reverse ? 1 : 0) | (list.keysOnly ? 2 : 0) | (isOfPast ? 4 : 0)).u16(list.limit);
   writer.bytes(list.prefix).bytes(list.delimiter);
   for (const bound of [list.start, list.end, list.after]) writeOptionalBytes(writer, bound);
-  // Nodes before 0.2.0 still understand lists of the present state.
   if (isOfPast) writeInteger(writer, list.revision);
 }
 

@@ -106,8 +106,7 @@ export interface HistoryQuery {
 /**
  * Finds the position of a waiter in the queue of a lock, an election or a permit. The span is the queue. The answer is
  * a range without values, with the three newest keys that were created up to `createRevision`, the newest first. Its
- * `count` is the number of keys that were created before that revision. 0.1.0 refuses the query, and 0.2.0 returns two
- * keys.
+ * `count` is the number of keys that were created before that revision.
  */
 export interface RankQuery extends KeySpan {
   readonly kind: "rank";
@@ -126,17 +125,17 @@ export type Query = (
   | { readonly kind: "lease"; readonly id: LeaseId; readonly withKeys: boolean }
   /** Finds out whether a lease has keys in one of several ranges. */
   | { readonly kind: "leaseKeys"; readonly id: LeaseId; readonly ranges: readonly KeyBounds[] }
-  /** Reads the leases that up to `maxPageItems` keys had. Nodes before 0.3.0 refuse it. */
+  /** Reads the leases that up to `maxPageItems` keys had. */
   | { readonly kind: "pastLeases"; readonly keys: readonly KeyAtRevision[] }
-  /** Reads the times of up to `maxPageItems` revisions from `first` on. Nodes before 0.3.0 refuse it. */
+  /** Reads the times of up to `maxPageItems` revisions from `first` on. */
   | { readonly kind: "times"; readonly first: number; readonly limit: number }
-  /** Finds the author that has granted a lease. Nodes before 0.3.0 refuse it. */
+  /** Finds the author that has granted a lease. */
   | { readonly kind: "leaseOwner"; readonly id: LeaseId }
-  /** Finds the revision of the store at which a lease was granted. Nodes before 0.3.0 refuse it. */
+  /** Finds the revision of the store at which a lease was granted. */
   | { readonly kind: "leaseGrant"; readonly id: LeaseId }
-  /** Finds the leases that were granted or renewed after a cluster time, in pages. Nodes before 0.3.0 refuse it. */
+  /** Finds the leases that were granted or renewed after a cluster time, in pages. */
   | { readonly kind: "renewals"; readonly sinceMs: ClusterMs; readonly after: LeaseId | null }
-  /** The sessions that an author has opened. Empty for all. Nodes before 0.3.0 refuse it. */
+  /** The sessions that an author has opened. Empty for all. */
   | { readonly kind: "sessions"; readonly owner: string }
   /** Reads the revision, the counters and the size of the store. */
   | { readonly kind: "status" }
@@ -145,9 +144,9 @@ export type Query = (
   /** Counts the keys that begin with one of the prefixes, as a quota does. Without a prefix, all keys. */
   | { readonly kind: "usage"; readonly prefixes: readonly Uint8Array[] }
 ) & {
-  /** Whether the items of a range, a list or several keys have their `update`. Nodes before 0.2.0 refuse it. */
+  /** Whether the items of a range, a list or several keys have their `update`. */
   readonly withUpdates?: boolean;
-  /** Whether those updates have cluster times in place of dates. Nodes before 0.5.0 refuse it. */
+  /** Whether those updates have cluster times in place of dates. */
   readonly inClusterTime?: boolean;
 };
 

@@ -87,9 +87,6 @@ export function decodeResult(bytes: Uint8Array): CommandResult | undefined {
   return decode(bytes, readResult);
 }
 
-/** The size of a refusal without details: format, status, revision and reason. */
-export const refusalBytes = 11;
-
 export function writeRangeResult(writer: ByteWriter, { items, count, more }: RangeResult): void {
   writer.u53(count).flag(more).list(items, writeItem);
 }

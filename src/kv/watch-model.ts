@@ -16,7 +16,7 @@ export interface WatchRequest extends KeySpan {
   readonly progressMs: number;
   /** Allow large revisions to be split into several messages. */
   readonly fragment: boolean;
-  /** Report the progress with its `index` as soon as events are complete. Nodes before 0.3.0 refuse it. */
+  /** Report the progress with its `index` as soon as events are complete. */
   readonly withIndex?: true;
 }
 

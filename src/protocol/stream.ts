@@ -88,8 +88,6 @@ export const callerHeader = "x-raft-caller";
 
 /** The operations of a node that a stream uses. */
 export interface StreamNode {
-  /** The rules by which the state machine will apply the next commands (`StateMachine.rules`). */
-  readonly rules: number;
   /** Whether the node has refused a command of a repeatable stream, and therefore refuses all later ones. */
   readonly isStopped: boolean;
   /** Lets a stopped stream propose commands again. All earlier ones must have their outcome. */

@@ -19,8 +19,7 @@ export interface RowBlock {
 
 /** Incremented with every change that an older node could not read. */
 const pageVersion = 1;
-// Tags never change, because peers may run older or newer code during a deploy. Releases up to 0.2.0 refuse a page with
-// `integer` or `rawText`, whose values they could not store exactly.
+// Tags never change, because peers may run older or newer code during a deploy.
 const tag = { null: 0, number: 1, text: 2, blob: 3, integer: 4, rawText: 5 } as const;
 
 /** @param sizeBytes the approximate size of the page */

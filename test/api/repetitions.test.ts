@@ -6,7 +6,6 @@ import { GroupDirectory } from "../../src/cluster/system/groups/directory.ts";
 import { systemGroup } from "../../src/env.ts";
 import { decodeParts } from "../../src/bytes/parts.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
-import { trimRules } from "../../src/kv/rules.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { linesOf } from "../backup/backup-client.ts";
 import type { FakeGroup } from "../cluster/fake-group.ts";
@@ -81,17 +80,6 @@ describe("a line of a batch with an Idempotency-Key", () => {
     expect(await batch(client, lines)).toMatchObject([full, full]);
     await batch(client, lines);
     expect(await valueOf(client, "x")).toBe("second");
-  });
-
-  test.each([{}, { keys: 10 }])("takes effect once through a deploy, with the quotas %j", async (quotas) => {
-    const { client, headers } = await withToken(quotas);
-    const lines = [{ increment: { key: "n" } }, get("n")];
-    const expected = [{ increment: { value: "1" } }, { get: { items: [{ value: "1" }] } }];
-    client.group.rules = trimRules;
-    expect(await batch(client, lines, { ...headers, ...once })).toMatchObject(expected);
-    client.group.rules = undefined;
-    expect(await batch(client, lines, { ...headers, ...once })).toMatchObject(expected);
-    expect(await valueOf(client, "n", admin)).toBe("1");
   });
 
   test("has the key and the fingerprint that released Workers give it", async () => {

@@ -18,7 +18,6 @@ import { pause } from "../../src/support/time.ts";
 const revision = 7;
 const done = (result: Uint8Array): CallOutcome => ({ done: true, index: 1, result });
 const idleNode: StreamNode = {
-  rules: 0,
   isStopped: false,
   proceed: () => undefined,
   propose: async () => [],

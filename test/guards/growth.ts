@@ -6,6 +6,7 @@ export const folder = "kv";
 
 const [tables, usage, stored] = ["store/mvcc/key-tables", "store/space/usage", "store/space/stored-usages"];
 const [conversion, ids] = ["kv/slow/conversion", "kv/store/lease/lease-ids"];
+const upgrades = "world/upgrades/conversion";
 const agree = "wherever the rules change";
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -33,6 +34,8 @@ export const guards: Readonly<Record<string, Guard>> = {
     "until they have moved",
   ],
   "stopped conversion after a start": [tables, "row?.is_stopped === 1", "false", conversion, "short of space"],
+  "conversion waits for sizes": ["machine", "&& this.knowsAllSizes());", "&& true);", upgrades, "away at first"],
+  "timers need their cause": ["machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
   "usages wait for the format": [usage, "!this.index.tables.isApart || !(", "!(", conversion, "write nothing"],
   "usages before a compaction": [stored, " || meta.forgottenPosition > position", "", conversion, "counts no key"],
   "usages after a large deletion": [usage, "this.isOutdated ||= ", "", conversion, "counts no key"],

@@ -2,33 +2,21 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/compat/limit-steps"];
+const call = "cluster/coordination/rate-limit";
 const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
 const read = "cluster/coordination/stored-window";
-const [scenes, model] = ["world/client/limits", "kv/slow/model"];
+const [scenes, model, deploys] = ["world/client/limits", "kv/slow/model", "world/upgrades/mixed-workers"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],
   "last end of a slice": [command, "merged.at(-1)", "merged.at(0)", scenes, "one slice"],
   "renewed lease": [command, "lease.expiresAtMs >= nowMs + windowMs", "true", scenes, "first lease"],
-  "absorbed slices": [command, "[put, ...absorbed]", "[put]", scenes, "different formats"],
-  "command waits for its rules": [
-    "kv/capabilities",
-    'kind: "rateLimits"',
-    "kind: original",
-    scenes,
-    "an earlier format",
-  ],
+  "absorbed slices": [command, "[put, ...absorbed]", "[put]", deploys, "sliding limit"],
+  "command waits for its rules": ["kv/capabilities", 'kind: "rateLimits"', "kind: original", "kv/capabilities", ""],
   "derived past lease": ["kv/store/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
   "recorded end": ["kv/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
   "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
-  "later commands": [
-    steps,
-    "...isSameTotal, hasNoLaterCommand(command, stored)",
-    "...isSameTotal",
-    scenes,
-    "different formats",
-  ],
+  "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "fixed limit"],
   "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],
   "retries reach the log": [call, "this.mayBeCounted ? undefined :", "", scenes, "stops no"],
   "rights before memory": [call, "await this.permit();", "", scenes, "its prefix"],

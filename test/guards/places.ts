@@ -3,28 +3,21 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
-const [acquire, steps] = ["cluster/coordination/acquire", "cluster/coordination/compat/queue-steps"];
+const acquire = "cluster/coordination/acquire";
 const [scenes, requests, locks] = ["world/coordination/places", "world/coordination/place-requests", "api/slow/locks"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
   "first waiter stays": [queue, "operand: token - 1", "operand: token", requests, "at its deadline"],
-  "one command gives up": [queue, "done = isAllowed", "done = false", requests, "refused caller"],
-  "earlier formats give up": [steps, "earlier.length === slots", "false", requests, "refused caller"],
-  "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "0.5.*a waiter of withLock"],
+  "one command gives up": [queue, 'action: "giveUp"', 'action: "renew"', requests, "refused caller"],
+  "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "a waiter of withLock"],
   "time to reconnect": [place, "reconnectMs = 1000", "reconnectMs = 0", requests, "connections break"],
   "place taken again": [place, '"mod", waiter.modRevision', '"create", waiter.token', requests, "connections break"],
   "unused own lease": [place, "signal.aborted : !hasLeft", "signal.aborted : false", locks, "disconnects while"],
   "given lease stays": [acquire, "stays: !isOwn", "stays: false", locks, "survives a timeout"],
   "foreign key": [place, "BigInt(stored.lease) !== BigInt(lease)", "false", locks, "another lease"],
-  "work outlives": ["client/base/outlive", "platform.waitUntil?.(work)", "", scenes, "0.5.*work of once"],
-  "waiter does not outlive": [
-    "client/base/outlive",
-    "() => this.end()",
-    "() => {}",
-    scenes,
-    "0.5.*a waiter of withLock",
-  ],
+  "work outlives": ["client/base/outlive", "platform.waitUntil?.(work)", "", scenes, "work of once"],
+  "waiter does not outlive": ["client/base/outlive", "() => this.end()", "() => {}", scenes, "a waiter of withLock"],
   "deleted permit": ["client/coordination/place", 'kind === "once" ?', 'kind !== "locks" ?', scenes, "key is deleted"],
   "earlier server": ["client/coordination/place", '=== "not_found"', '=== ""', requests, "without the routes"],
   "refused result": ["client/coordination/once", "!isRate && !isTransient(error)", "false", requests, "a quota of"],

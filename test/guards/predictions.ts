@@ -48,7 +48,6 @@ export const guards: Readonly<Record<string, Guard>> = {
   "watch that is behind": [hub, "...this.behind, ...this.waiting", "...this.waiting", unwatched, "is behind"],
   "watch of the future": [hub, "...this.behind, ...this.waiting", "...this.behind", unwatched, "future"],
   "other commands": ["kv/machine", "put !== null && !this", "put === null || !this", unwatched, "other command"],
-  "subscribers of a subclass": ["kv/machine", "this.constructor !== KeyValueMachine", "false", unwatched, "subclass"],
   "short hold": [applier, "nowMs - this.lastUnappliedMs < maxHoldMs / 2", "true", scenes, "lone put"],
   "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
   "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],

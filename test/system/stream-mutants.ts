@@ -1,7 +1,7 @@
 /** Deliberate bugs in streams of commands, and in other sequences that clients repeat. */
 
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
-import { withoutLine } from "../../src/cluster/base/idempotency.ts";
+import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
@@ -50,5 +50,8 @@ export const streamMutants: readonly Mutant[] = [
 ];
 
 function asSingleCommands(lines: unknown): readonly Uint8Array[] {
-  return (lines as readonly Uint8Array[]).map((line) => withoutLine(line) ?? line);
+  return (lines as readonly Uint8Array[]).map((line) => {
+    const { isLine: _, laterKeys: __, ...command } = decodeCommand(line)!;
+    return encodeCommand(command);
+  });
 }

@@ -329,7 +329,7 @@ export const watchDescription: ResourceDescription = {
       description:
         "Events: `created`, `put`, `delete`, `progress`; then `compacted`, `slow`, `ended` or `failure` as the " +
         "last. With `Upgrade: websocket` each message is a JSON text. An idle socket briefly wakes the group once " +
-        "a minute. For older clients, `canceled` precedes its last message. With exactly `Accept: " +
+        "a minute. With exactly `Accept: " +
         "text/event-stream`, 410, 429 and 503 become events, because an `EventSource` gives up after any status " +
         "but 200. The event id `7.2` lies within revision 7, and `7` marks its end. On a socket, a revision of over " +
         "1,000 changes is split into messages, of which all but the last have `fragment`.",

@@ -102,7 +102,7 @@ function waiterRequestOf(call: GroupRequest, signal: AbortSignal): WaiterRequest
 
 /**
  * Returns the name of the queue, the last segment of the caller's key, and the number of places that are admitted. This
- * layout can't change, because etcd's clients and our own before 0.5.0 write the same keys directly.
+ * layout can't change, because etcd's clients write the same keys directly.
  */
 function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Array; ending: string; slots: number } {
   const kind = parameters.choice("kind", kinds) ?? refuseParameter("kind", "is required");

@@ -69,8 +69,7 @@ export async function lookUpReceipt({ cluster, target }: GroupRequest, asked: Re
       : { first: found.own, candidates: [] };
   const offered = candidates.find(({ isOffered }) => isOffered);
   const [shared, result] = await reread(store, [found.shared[0], first ?? offered?.item], true);
-  // A client of 0.6.0 ignores `candidates`, and might run the transaction a second time. So in case of doubt, the
-  // response has an item with an empty value, which makes that client throw.
+  // In case of doubt the item is empty, because a missing one would mean that the transaction may run again.
   const isInDoubt = candidates.some(({ prefixes }) => prefixes.length > 0);
   const item = first === undefined ? (isInDoubt ? emptyItem(storage.key) : undefined) : result;
   const receipt = {

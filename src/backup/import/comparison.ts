@@ -9,10 +9,11 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { ApiError, ignoring } from "../../cluster/base/errors.ts";
-import { type FoundLease, readLeases } from "../../cluster/store/past-lifetimes.ts";
+import { readLeases } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import { type Item, noLease } from "../../kv/model.ts";
+import type { LeaseTerms } from "../../kv/query-model.ts";
 import { RowHash } from "../../sql/row-hash.ts";
 import { splitByCount } from "../../support/split.ts";
 import { type Entry, entryOf } from "../format/entry.ts";
@@ -95,7 +96,7 @@ export function withoutValue(item: Item): Item {
  * Reads the leases of items at the current revision, because the revision that wrote an item may be compacted. The
  * current one can be compacted too after another write, and then the read is repeated.
  */
-export async function readPresentLeases(store: StoreClient, items: readonly Item[]): Promise<(FoundLease | null)[]> {
+export async function readPresentLeases(store: StoreClient, items: readonly Item[]): Promise<(LeaseTerms | null)[]> {
   if (items.length === 0) return [];
   const { revision } = await store.query("status", { kind: "status" });
   const leases = await readLeases(store.ask, items, revision).catch(ignoring("compacted"));

@@ -53,8 +53,8 @@ export class ImportLeases {
 
   /**
    * Throws if an earlier request with this idempotency key had another `lease_ttl`. The store detects a reused key by
-   * the command's fingerprint, a hash. The TTL can't be added to the fingerprints of the chunks, because they must stay
-   * as in releases before 0.3.0. So this sends an empty command with an idempotency key of its own, whose fingerprint
+   * the command's fingerprint, a hash. The TTL can't be added to the fingerprints of the chunks, because stored
+   * idempotency keys have those. So this sends an empty command with an idempotency key of its own, whose fingerprint
    * is the hash of the TTL.
    */
   async requireSameTtl(leaseTtlMs: number | null): Promise<void> {
@@ -89,7 +89,7 @@ export class ImportLeases {
 
   /**
    * Revokes the `recent` leases that have no keys. The store refuses to revoke a lease that has a key in the ranges of
-   * `spared`, which here cover all keys. Nodes before 0.3.0 refuse the command in any case.
+   * `spared`, which here cover all keys.
    */
   private async revokeUnused(): Promise<void> {
     const spared = [[bytesFromLatin1(wholeKeyRange.from), bytesFromLatin1(wholeKeyRange.to)] as const];

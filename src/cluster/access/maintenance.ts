@@ -23,7 +23,7 @@ export function isInMaintenance({ RAFT_MAINTENANCE: given = false }: Variables):
   return given !== false && given !== "false";
 }
 
-/** Returns what is closed. Since 0.5.0, `true` leaves replicated classes open, so closing them takes a value of its own. */
+/** Returns what is closed. `true` leaves replicated classes open, so closing them takes a value of its own. */
 export function maintenanceOf(env: Variables): "store" | "all" | null {
   if (env.RAFT_MAINTENANCE === "all") return "all";
   return isInMaintenance(env) ? "store" : null;

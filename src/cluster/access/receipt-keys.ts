@@ -7,7 +7,7 @@
  *
  * Suppose that a token has the prefixes `a/` and `b/`. Its result may contain values of `b/`, which a token with only
  * `a/` must not see. So its receipt goes to an author's key, which ends with a digest of all its prefixes. The shared
- * key then gets an empty marker. 0.5.0 has used the shared key for every caller.
+ * key then gets an empty marker. 0.5.0 has stored every receipt at the shared key.
  */
 
 import { encodeHex } from "../../bytes/hex.ts";
@@ -107,7 +107,7 @@ export async function signedType({ scope }: Access): Promise<string> {
 /**
  * Returns the key and the content type with which the caller stores its receipt. For a receipt at an author's key,
  * `authorType` is the content type to use. It lists the prefixes from which the key's digest was made, unless the list
- * is too long. A client of 0.6.0 does not know that field, and stores `plainType`.
+ * is too long.
  */
 export async function storageOf(
   access: Access | undefined,

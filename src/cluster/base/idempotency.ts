@@ -78,14 +78,6 @@ export async function keyOfRead(once: IdempotencyKey): Promise<IdempotencyKey> {
   return { key: `read ${await nameOfWrite(once)}`, session: once.session };
 }
 
-/** Turns an encoded line into an ordinary command. Returns undefined if the bytes are not a valid line. */
-export function withoutLine(bytes: Uint8Array): Uint8Array | undefined {
-  const decoded = decodeCommand(bytes);
-  if (decoded?.isLine !== true) return undefined;
-  const { isLine: _, laterKeys: __, ...command } = decoded;
-  return encodeCommand(command);
-}
-
 /**
  * The first line of a batch or a stream also lists the idempotency keys of the later lines. If that list would make the
  * line longer than this, the list is left out, because the line would be too long for the log.

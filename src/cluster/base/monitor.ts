@@ -12,7 +12,7 @@ import { withTimeout } from "../../support/time.ts";
 
 const defaultTimeoutMs = 2000;
 
-/** Undefined if the monitor does not respond, or still runs a release before 0.3.0. */
+/** Undefined if the monitor does not respond. */
 export async function askMonitor<Result = null>(
   env: Env,
   call: MonitorCall,

@@ -3,7 +3,6 @@
  *
  * Each command of a batch has its own entry in the log, and so its own outcome. If the leader changes in the middle,
  * some have results and others must be sent again. A round is one call with the commands that still have no result.
- * `writes.ts` uses `sendBatch`, and the fallbacks for earlier releases use `sendInRounds` with rules of their own.
  */
 
 import { encodeParts } from "../../bytes/parts.ts";
@@ -27,41 +26,8 @@ export interface BatchAnswer {
   readonly answers: readonly CommandAnswer[];
 }
 
-/** Proposes commands within a timeout, and returns an answer for each. */
-export type Send = (commands: readonly Uint8Array[], timeoutMs: number) => Promise<readonly CommandAnswer[]>;
-
 /** The commands of a round, by their index in the batch. */
 type Round = ReadonlyMap<number, Uint8Array>;
-
-interface Rounds {
-  send(round: Round, timeoutMs: number): Promise<readonly CommandAnswer[]>;
-  /** Selects the commands of the next round, given the latest answer of each. `count` rounds are over. */
-  next(answers: readonly CommandAnswer[], count: number): Round;
-  /** Runs between two rounds. */
-  wait?(deadline: Deadline): Promise<void> | undefined;
-  /** Returns the final answer of a command that needs another round when the time is over, given its last answer. */
-  expire?(answer: CommandAnswer): CommandAnswer;
-}
-
-/** Returns the last answer of each command. */
-export async function sendInRounds(
-  commands: readonly Uint8Array[],
-  timeoutMs: number,
-  rounds: Rounds,
-): Promise<CommandAnswer[]> {
-  const deadline = new Deadline(timeoutMs);
-  const answers: CommandAnswer[] = [];
-  let round: Round = new Map(commands.entries());
-  for (let count = 1, remainingMs = timeoutMs; round.size > 0 && (count === 1 || remainingMs > 0); count += 1) {
-    const indexes = [...round.keys()];
-    const latest = await rounds.send(round, remainingMs);
-    for (const [at, answer] of latest.entries()) answers[indexes[at] as number] = answer;
-    round = rounds.next(answers, count);
-    if (round.size > 0) await rounds.wait?.(deadline);
-    ({ remainingMs } = deadline);
-  }
-  return answers.map((answer, index) => (round.has(index) ? (rounds.expire?.(answer) ?? answer) : answer));
-}
 
 /**
  * Replicates several commands in one call, and sends the commands without a result again.
@@ -69,7 +35,7 @@ export async function sendInRounds(
  * @param repetition the options that all rounds share. Each round counts as an attempt of the same request, even if it
  * carries only some of the commands
  */
-export function sendBatch(
+export async function sendBatch(
   nodes: NodeClient,
   target: Target,
   commands: readonly Uint8Array[],
@@ -81,6 +47,7 @@ export function sendBatch(
     const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
     throw new ApiError("too_large", `A batch can have up to ${limits}.`);
   }
+  if (commands.length === 0) return [];
   const call = { path: internalPath.proposeAll, ...repetition };
   const backoff = new Backoff(10, 250);
   /** The commands that have got neither a result nor a final error in the last round. */
@@ -141,11 +108,17 @@ export function sendBatch(
       return [...round.keys()].map((one) => (ambiguous.has(one) && !error.ambiguous ? errorOf(one, error) : error));
     }
   };
-  return sendInRounds(commands, target.timeoutMs, {
-    send,
-    next: () => open,
-    wait: (deadline) => backoff.wait(deadline),
-  });
+
+  const deadline = new Deadline(target.timeoutMs);
+  const answers = await send(new Map(commands.entries()), target.timeoutMs);
+  while (open.size > 0) {
+    await backoff.wait(deadline);
+    const [round, { remainingMs }] = [open, deadline];
+    if (remainingMs <= 0) break;
+    const latest = await send(round, remainingMs);
+    for (const [at, index] of [...round.keys()].entries()) answers[index] = latest[at] as CommandAnswer;
+  }
+  return answers;
 }
 
 function isSilence({ code, position, facts }: ApiError): boolean {

@@ -1,30 +1,20 @@
 /** Reads the window of a rate limit. */
 
-import type { ClusterMs, Item, LimitCommand, LimitCount, LimitWindow } from "../../kv/model.ts";
+import type { LimitCommand, LimitCount, LimitWindow } from "../../kv/model.ts";
 import { keysBetween, rangeOperation, stampOf } from "../../kv/operations.ts";
-import { costOf, keysOfWindow, type StoredUse, usesIn, windowKey } from "../../kv/rate-window.ts";
-import type { Position } from "../routing/transport/node-call.ts";
+import { costOf, keysOfWindow, usesIn, windowKey } from "../../kv/rate-window.ts";
 import type { StoreClient } from "../store/store.ts";
 import type { SeenWindow } from "./full-windows.ts";
 
 /** The outcome of a call, and its window afterwards. */
 export type Counted = LimitCount & SeenWindow;
 
-/** The keys of a window at one revision. */
-export interface StoredWindow {
-  readonly items: readonly Item[];
-  readonly uses: readonly StoredUse[];
-  readonly revision: number;
-  readonly nowMs: ClusterMs;
-  readonly position: Position;
-}
-
-export async function readWindow(store: StoreClient, window: LimitWindow): Promise<StoredWindow> {
+export async function readWindow(store: StoreClient, window: LimitWindow): Promise<SeenWindow> {
   // Even a fixed window, which is one key, is read as a span. A read of a single key would ask every voter, whereas a
   // span goes only to the leader, which has to supply the time anyway.
   const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
   const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
-  const [{ range, revision, position }, times] = await Promise.all([
+  const [{ range, position }, times] = await Promise.all([
     store.query("range", { ...rangeOperation(span), ...stamped }),
     store.query("times", { kind: "times", first: 0, limit: 0 }),
   ]);
@@ -32,7 +22,7 @@ export async function readWindow(store: StoreClient, window: LimitWindow): Promi
   // The keys may have been read later than the time.
   const nowMs = items.reduce((latestMs, { update }) => Math.max(latestMs, update ? stampOf(update) : 0), times.nowMs);
   const rows = items.map((item) => ({ ...item, writtenMs: item.update ? stampOf(item.update) : nowMs }));
-  return { items, uses: usesIn(window, rows, nowMs), revision, nowMs, position };
+  return { uses: usesIn(window, rows, nowMs), position };
 }
 
 /** Whether the window has room for a `take`, or a use for a `refund`. */

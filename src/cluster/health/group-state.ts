@@ -66,16 +66,14 @@ export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupRepo
 
 /**
  * Finds out why the present leader was elected, from its own status. After a transfer, that status also says why the
- * former leader handed over. If one of the two nodes runs 0.7.0, this reason is taken from the former leader's status
- * instead.
+ * former leader handed over.
  */
 function leaderChangeOf(statuses: readonly NodeStatus[], term: number | undefined): Pick<GroupState, "leader_change"> {
   const winner = statuses.find(({ elected }) => elected?.term === term);
   if (winner?.elected === undefined) return {};
   const { id: leader, elected } = winner;
   const change = { leader, cause: elected.cause, age_ms: elected.ageMs };
-  const transfer = statuses.map((one) => one.transfer).find((one) => one?.to === leader && one.term + 1 === term);
-  const cause = elected.cause === "transfer" ? (elected.transferCause ?? transfer?.cause) : undefined;
+  const cause = elected.cause === "transfer" ? elected.transferCause : undefined;
   return { leader_change: cause === undefined ? change : { ...change, transfer_cause: cause } };
 }
 
@@ -105,7 +103,6 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
   }
   const { status } = report;
   const { role, term, log, timing, lease, store, paused, failed, skipped, divergence } = status;
-  // JSON omits the undefined fields, which nodes before 0.3.0 do not report.
   return {
     ...node,
     reachable: true,
@@ -126,7 +123,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     round_trip_ms: peer?.roundTripMs ?? null,
     median_round_trip_ms: peer?.medianRoundTripMs ?? null,
     quiescent: status.quiescent,
-    timing: (timing as typeof timing | undefined) && {
+    timing: {
       heartbeat_ms: Math.round(timing.heartbeatMs),
       election_min_ms: Math.round(timing.electionMinMs),
       election_max_ms: Math.round(timing.electionMaxMs),

@@ -52,8 +52,6 @@ interface Report extends GroupIdentity {
   readonly health: Health;
   readonly nodes: readonly NodeSummary[];
   readonly usage: GroupUsage;
-  /** The version of the rules that each node has stored, as far as it reports that. */
-  readonly storedRules?: readonly number[] | undefined;
   /**
    * The report is current while the group has this stamp. Missing unless all nodes were idle, and have promised to
    * notify the monitor when they wake.
@@ -68,7 +66,7 @@ interface Notes extends BackupNote {
   readonly announced?: string;
 }
 
-export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes" | "storedRules"> {
+export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes"> {
   readonly group: string;
   /** The time since its nodes were asked. */
   readonly ageMs: number;
@@ -250,7 +248,6 @@ async function ask(
     health: healthOf(state, [], target.members, unheard),
     nodes,
     usage: usageOf(report.statuses),
-    storedRules: report.statuses.map(({ storedRules }) => storedRules),
   };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
 }
@@ -290,7 +287,6 @@ function surveyed(env: Env, group: string, report: Report, note: BackupNote | un
     health,
     nodes,
     backup,
-    storedRules: report.storedRules,
     cost: costOf(usage, nowMs),
   };
 }

@@ -34,7 +34,7 @@ const maxRelatives = 50;
  * Returns the Durable Object bindings of the application. A binding does not show whether its class is replicated, so
  * the result includes classes without replication.
  */
-export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
+function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
   return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
     isNamespace(binding) && name !== "RAFT_NODE" && name !== localObjectBinding ? [[name, binding] as const] : [],
   );

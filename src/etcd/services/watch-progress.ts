@@ -11,7 +11,7 @@
 
 /**
  * The time limit of a round. When it is over, the progress request gets no response, as in etcd while a watch is
- * behind. A round needs two seconds with nodes before 0.3.0.
+ * behind.
  */
 export const maxRoundMs = 3000;
 

@@ -25,19 +25,14 @@ export function countFitting(events: readonly WatchEvent[], maxTextBytes: number
   return events.length;
 }
 
-/**
- * Encodes the last message of a watch. In JSON it is sent twice. The first has the type `canceled`, which older clients
- * know. The second has the reason as its type, which is how the events of a stream are named.
- */
+/** Encodes the last message of a watch. In JSON its type is the reason, which is how the events of a stream are named. */
 export function encodeEnd(
   message: WatchMessage & { readonly type: "canceled" },
   format: WatchRequest["format"],
-): readonly (Uint8Array | string)[] {
-  const encoded = encodeMessage(message, format);
-  if (format === "binary") return [encoded];
+): Uint8Array | string {
+  if (format === "binary") return encodeMessage(message, format);
   const { reason, revision, compactRevision, resumeRevision } = message;
-  const named = { type: reason, revision, compact_revision: compactRevision, resume_revision: resumeRevision };
-  return [encoded, JSON.stringify(named)];
+  return JSON.stringify({ type: reason, revision, compact_revision: compactRevision, resume_revision: resumeRevision });
 }
 
 /** The JSON of WebSockets and server-sent events. */

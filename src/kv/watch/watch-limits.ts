@@ -1,9 +1,6 @@
 /** Limits what a node does for watches. */
 
-/**
- * A watch that asks for this interval of progress messages also gets one as soon as it has caught up. Nodes before
- * 0.3.0 send it only at a later tick.
- */
+/** A watch that asks for this interval of progress messages also gets one as soon as it has caught up. */
 export const promptProgressMs = 1;
 
 export interface WatchLimits {

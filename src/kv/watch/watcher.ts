@@ -74,7 +74,7 @@ export class Watcher {
 
   /** Sends the reason and ends the stream. */
   end(message: WatchMessage & { readonly type: "canceled" }): void {
-    for (const encoded of encodeEnd(message, this.request.format)) this.write(encoded);
+    this.write(encodeEnd(message, this.request.format));
     this.sink.end();
   }
 }

@@ -174,11 +174,6 @@ export class CommandStream implements StreamNode {
     this.host.connection.keep(encoder.encode(JSON.stringify(kept)));
   }
 
-  get rules(): number {
-    const raft = this.host.running()?.driver.raft;
-    return raft === undefined ? 0 : Math.max(raft.log.lastRules, raft.commonRules);
-  }
-
   get isStopped(): boolean {
     return this.sequence.stoppedBy !== undefined;
   }

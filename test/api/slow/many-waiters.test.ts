@@ -2,8 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
-import { decodeQuery, encodeAnswer } from "../../../src/kv/query-codec.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { NodeSql } from "../../support/node-sql.ts";
@@ -63,24 +61,6 @@ test("so does a client that has waited in vain", async () => {
   const alone = await workOfEnd(10);
   expect(await workOfEnd(500)).toBeLessThan(1.5 * alone);
 }, 40_000);
-
-test("a node of an earlier version says how many clients are ahead, too", async () => {
-  const { query } = KeyValueMachine.prototype;
-  const refusal = encodeAnswer({ status: "refused", revision: 1, refusal: { reason: "malformed" } });
-  let refused = 0;
-  const spy = vi.spyOn(KeyValueMachine.prototype, "query").mockImplementation(function (this: KeyValueMachine, asked) {
-    if (decodeQuery(asked)?.kind !== "rank") return query.call(this, asked);
-    refused += 1;
-    return refusal;
-  });
-  const app = new StoreApp();
-  await app.call("POST", "locks/busy");
-  void app.call("POST", "locks/busy?wait=1m").catch(() => undefined);
-  await vi.waitFor(() => expect(app.group.streams).toBe(1), patience);
-  expect(await app.call("POST", "locks/busy?wait=1ms")).toMatchObject({ status: 409, body: { ahead: 2 } });
-  expect(refused).toBeGreaterThan(0);
-  spy.mockRestore();
-});
 
 test("a busy group need not say how many clients are still ahead", async () => {
   const app = new StoreApp();

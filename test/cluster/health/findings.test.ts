@@ -83,8 +83,8 @@ test.each([
   ],
   [
     "a deploy is under way",
-    [node("n1", { version: "0.2.0" }), node("n2", { version: "0.2.0" }), node("n3")],
-    "warning: n1 runs 0.2.0, n2 runs 0.2.0, and n3 runs 0.2.0 or earlier.",
+    [node("n1", { version: "0.9.0" }), node("n2", { version: "0.9.0" }), node("n3", { version: "0.10.0" })],
+    "warning: n1 runs 0.9.0, n2 runs 0.9.0, and n3 runs 0.10.0.",
   ],
   ["there is one node", [node("n1")], "ok: 1 node responds."],
   [

@@ -20,7 +20,6 @@ import {
   single,
 } from "../../../src/kv/operations.ts";
 import { encodeQuery } from "../../../src/kv/query-codec.ts";
-import { trimRules } from "../../../src/kv/rules.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 
@@ -197,9 +196,8 @@ describe("a writer of a prefix", () => {
     expect(await outcome(queue.store.command("waiter", foreign))).toBe("forbidden");
   });
 
-  test("with a quota renews, releases and revokes while a node runs the release before", async () => {
+  test("with a quota renews, releases and revokes", async () => {
     const group = new Group();
-    group.nodes.group().rules = trimRules;
     const store = group.store(limited(["a/"], "writer", { quotas: { keys: 10, bytes: 0, requestsPerSecond: 0 } }));
     const queue = new WaitQueue(store, bytes("a/lock"));
     const { revision: token } = await store.txn(single(put("a/lock/1", { ttlMs: 60_000 })));

@@ -18,7 +18,7 @@ import {
   putOperation,
   rangeOperation,
 } from "../../../src/kv/operations.ts";
-import { newestRules, trimRules } from "../../../src/kv/rules.ts";
+import { newestRules } from "../../../src/kv/rules.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -169,7 +169,7 @@ test("after a deletion of everything at once, a write passes that lets compactio
   expect(store.grows(txn(large("e")))).toBe(true);
 });
 
-test("a deletion of many keys needs room for a step, and by earlier rules for all its rows", () => {
+test("a deletion of many keys needs room for a step", () => {
   const store = new Store();
   for (let at = 0; at < 2000; at += 100) {
     store.run(txn(...Array.from({ length: 100 }, (_, more) => put(`${at + more}`.padEnd(500, "k")))));
@@ -178,7 +178,6 @@ test("a deletion of many keys needs room for a step, and by earlier rules for al
   expect(store.machine.grows(deletion)).toBe(false);
   for (const isNext of [false, true]) {
     expect(store.machine.addedBytes(deletion, isNext, { timeMs: 0, rules: newestRules })).toBeLessThan(200_000);
-    expect(store.machine.addedBytes(deletion, isNext, { timeMs: 0, rules: trimRules })).toBeGreaterThan(1_000_000);
   }
 });
 

@@ -248,14 +248,13 @@ describe("a revision with very many events", () => {
   });
 });
 
-test("the last text of a watch has its reason as the type, after the form that older clients know", () => {
+test("the last text of a watch has its reason as the type", () => {
   const store = new TestStore();
   for (const value of ["1", "2", "3"]) store.run(txn([put("k", value)]));
   store.run({ kind: "compact", revision: 4 });
   const reader = new Reader().begin(store.machine, watchOf("k", null, { startRevision: 2, format: "json" }));
   const facts = { revision: 4, compact_revision: 4, resume_revision: 4 };
   expect(reader.messages.map((message) => JSON.parse(message as string) as unknown)).toEqual([
-    { type: "canceled", reason: "compacted", ...facts },
     { type: "compacted", ...facts },
   ]);
 });

@@ -5,7 +5,6 @@ import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import type { CommandBody } from "../../../src/kv/model.ts";
 import { Random } from "../../sim/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
 import { TestStore, tinyIndex } from "../store/harness.ts";
 import { bytes, put, remove, txn, watchOf } from "../store/requests.ts";
 import { Reader } from "./watching.ts";
@@ -36,11 +35,6 @@ test("a put is watched while its watch is behind", () => {
   store.run(txn([put("b", "v")]));
   store.machine.publish();
   expect([store.machine.hasPendingMessages(), watchedKeys(store.machine)]).toEqual([true, ["b"]]);
-});
-
-test("every put of a subclass counts as watched", () => {
-  class Extended extends KeyValueMachine {}
-  expect(watchedKeys(new Extended(new NodeSql()))).toHaveLength(4);
 });
 
 test("no put or other command that counts as unwatched gives a random watch an event", () => {

@@ -200,7 +200,7 @@ export async function finishDeletion(
 
 type Unfinished = NonNullable<GroupEntry["unfinished"]>;
 
-/** The members that a node knew when it was deleted. A joint configuration has no `voters`. Releases before 0.3.0 report nothing. */
+/** The members that a node knew when it was deleted. A joint configuration has no `voters`. A node that 0.2.0 has erased has none stored. */
 type LastMembers = Required<Pick<Unfinished, "index" | "members">> & Pick<Unfinished, "voters">;
 
 /**

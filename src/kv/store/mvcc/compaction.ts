@@ -126,7 +126,7 @@ export class HistoryCompaction {
     const changes = this.upToBytes(found, limits.bytes);
     const isLast = found.length < limits.rows && changes.length === found.length;
     const checked = isLast ? this.last : (changes.at(-1)?.state.position ?? this.last);
-    // By the former rules, a node of 0.1.0 may continue. It merges nothing before it deletes rows.
+    // Entries with the former rules must merge as much as when they were first applied.
     index.mergeUpTo(isBounded ? checked : this.last);
     const deleted: number[] = [];
     for (const { state, previous } of changes) {

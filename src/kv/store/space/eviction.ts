@@ -8,7 +8,6 @@
 
 import type { LeaderView } from "../../../state-machine.ts";
 import type { CommandBody } from "../../model.ts";
-import { supports } from "../../rules.ts";
 import type { HistoryCompaction } from "../mvcc/compaction.ts";
 import type { Deduplicator } from "../idempotency/deduplicator.ts";
 import type { Sessions, SettledSession } from "../idempotency/sessions.ts";
@@ -56,17 +55,17 @@ export class SpareData {
    * Returns the next command that frees space, or null. Old revisions are compacted first, whatever the retention says,
    * because new writes matter more. Idempotency keys and sessions are next.
    */
-  next(isFull: boolean, { timeMs, rules, isInReserve }: LeaderView): CommandBody | null {
+  next(isFull: boolean, { timeMs, isInReserve }: LeaderView): CommandBody | null {
     if (this.compaction.isPending) return null;
     const { revision, compactRevision, sizeBytes } = this.parts.meta;
     const isLastResort = isFull && revision - compactRevision < fewRevisions;
     const keptBytes = isInReserve === true ? 0 : smallPart * sizeBytes;
-    if (isLastResort && supports(rules, "trimIdempotency") && this.deduplicator.trimmableBytes(timeMs) > keptBytes) {
+    if (isLastResort && this.deduplicator.trimmableBytes(timeMs) > keptBytes) {
       return { kind: "trimIdempotency" };
     }
     const oldest = Math.max(compactRevision, 1);
     if (revision > oldest) return { kind: "compact", revision: oldest + Math.ceil((revision - oldest) * share) };
-    if (!isFull || !supports(rules, "reclaim")) return null;
+    if (!isFull) return null;
     return this.compaction.canReclaim ? { kind: "reclaim" } : this.ofSessions(timeMs);
   }
 
@@ -74,10 +73,10 @@ export class SpareData {
    * Whether a full store has to free space before the next timer command, because that command would write many delete
    * rows to the history.
    */
-  comesBeforeTimer({ timeMs, rules }: LeaderView): boolean {
+  comesBeforeTimer({ timeMs }: LeaderView): boolean {
     const { compaction } = this;
     const { pending, leases } = this.parts;
-    if (!supports(rules, "reclaim") || !(compaction.hasRows || compaction.canReclaim)) return false;
+    if (!compaction.hasRows && !compaction.canReclaim) return false;
     const keysOfEnded = (): number =>
       leases.expired(timeMs, fewKeys).reduce((sum, lease) => sum + leases.countUpTo(lease, fewKeys), 0);
     return !pending.isEmpty || keysOfEnded() >= fewKeys;

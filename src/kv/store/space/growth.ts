@@ -29,7 +29,6 @@ import {
   type TxnOperation,
 } from "../../model.ts";
 import { windowKey } from "../../rate-window.ts";
-import { supports } from "../../rules.ts";
 import type { Commands } from "../commands.ts";
 import { detailBytesOf, indexRowBytes, tableRowBytes } from "../sizes.ts";
 import { rowFrameBytes } from "../mvcc/history.ts";
@@ -111,7 +110,7 @@ const renewalAdvice = "There is no space to renew so many leases. Revoke some of
 const waitAdvice = "This request waits until earlier deletions have freed their space: retry it after a moment";
 
 /** How full the fullest member would be with all that a command adds. */
-interface Fullness extends Pick<LeaderView, "rules" | "isInReserve"> {
+interface Fullness extends Pick<LeaderView, "isInReserve"> {
   readonly isNearlyFull: boolean;
   readonly openBytes: number;
 }
@@ -132,11 +131,7 @@ export class Growth {
   }
 
   /** The most that a command adds, whichever commands come before it. */
-  maxBytes({ body, idempotency, origin, laterKeys }: Command, maxResultBytes: number, rules: number): number {
-    // By earlier rules a deletion writes all its rows before it frees one. They take no more than the rows that it deletes.
-    const deletionBytes = supports(rules, "deletionSteps")
-      ? this.stepBytes
-      : this.stepBytes + 2 * this.parts.meta.sizeBytes;
+  maxBytes({ body, idempotency, origin, laterKeys }: Command, maxResultBytes: number): number {
     let [bytes, itemBytes, results, deletesMany] = [0, 0, 1, body.kind === "leaseRevoke"];
     for (const part of body.kind === "txn" ? partsOf(body) : []) {
       if (!("kind" in part)) continue;
@@ -153,7 +148,7 @@ export class Growth {
     if (laterKeys !== undefined) bytes += laterKeys.length * rememberedBytes(idempotency, 0);
     if (origin !== undefined) bytes += tableRowBytes(origin.author.length);
     const result = Math.min(itemBytes, maxResultBytes) + results * resultBytes;
-    return bytes + (deletesMany ? deletionBytes : 0) + rememberedBytes(idempotency, result);
+    return bytes + (deletesMany ? this.stepBytes : 0) + rememberedBytes(idempotency, result);
   }
 
   /** The most that copies of the rows take which a command changes or deletes, beyond what it adds. */
@@ -174,10 +169,9 @@ export class Growth {
   }
 
   /** The growth that a command causes if it is the next one. */
-  nextBytes(command: Command, maxResultBytes: number, rules: number): number {
-    const forecast = this.forecast(command, maxResultBytes, rules);
-    const maxDeletionBytes = supports(rules, "deletionSteps") ? this.stepBytes : Number.POSITIVE_INFINITY;
-    return forecast.putBytes + Math.min(forecast.deletionBytes, maxDeletionBytes) + forecast.rememberedBytes;
+  nextBytes(command: Command, maxResultBytes: number): number {
+    const forecast = this.forecast(command, maxResultBytes);
+    return forecast.putBytes + Math.min(forecast.deletionBytes, this.stepBytes) + forecast.rememberedBytes;
   }
 
   /**
@@ -185,15 +179,14 @@ export class Growth {
    * its rows share, so that counts only until the store is nearly full. From then on the measured size decides.
    */
   grows(command: Command, maxResultBytes: number, fullness: Fullness): boolean | string {
-    const { isNearlyFull, isInReserve = false, openBytes, rules } = fullness;
+    const { isNearlyFull, isInReserve = false, openBytes } = fullness;
     // A client may need a session to delete safely.
     if (command.body.kind === "sessionOpen") return isInReserve;
     if (isRenewal(command.body) && isInReserve && this.hasManyLeases()) return renewalAdvice;
-    const forecast = this.forecast(command, maxResultBytes, undefined);
+    const forecast = this.forecast(command, maxResultBytes);
     const { putBytes, deletionBytes, deletedBytes, replacedBytes, rememberedBytes: remembered } = forecast;
     if (putBytes > 0) {
-      const mayRaiseRevision = !isNearlyFull || !supports(rules, "reclaim");
-      if (mayRaiseRevision && openBytes + putBytes < this.reclaimableBytes()) return false;
+      if (!isNearlyFull && openBytes + putBytes < this.reclaimableBytes()) return false;
       return isNearlyFull || putBytes + deletionBytes + remembered >= replacedBytes;
     }
     const affordableBytes = (isNearlyFull ? rememberedPart : 1) * deletedBytes + (isInReserve ? 0 : smallResultBytes);
@@ -201,18 +194,18 @@ export class Growth {
     return isNearlyFull && deletionBytes > 0 && this.isCompactable() && waitAdvice;
   }
 
-  private forecast(command: Command, maxResultBytes: number, rules: number | undefined): Forecast {
+  private forecast(command: Command, maxResultBytes: number): Forecast {
     const { body, idempotency, origin, isLine } = command;
-    const at = { index: 0, timeMs: this.parts.meta.timeMs, rules, origin };
+    const at = { index: 0, timeMs: this.parts.meta.timeMs, origin };
     if (body.kind === "waiter") {
       const found = findWaiter(this.parts, body);
-      const step = found?.step ? this.forecast({ ...command, body: found.step }, maxResultBytes, rules) : nothing;
+      const step = found?.step ? this.forecast({ ...command, body: found.step }, maxResultBytes) : nothing;
       return { ...step, rememberedBytes: rememberedBytes(idempotency, resultBytes + (found?.key.length ?? 0)) };
     }
     if (body.kind === "limit") {
       // A window that is full now may have room at the time of the entry, so each call counts as admitted.
       const { step } = planLimit(this.parts, { ...body, max: Number.POSITIVE_INFINITY }, at.timeMs);
-      return this.forecast({ ...command, body: step }, maxResultBytes, rules);
+      return this.forecast({ ...command, body: step }, maxResultBytes);
     }
     if (body.kind !== "txn") {
       const results = body.kind === "leaseKeepAlive" ? 1 + body.ids.length : 1;
@@ -278,8 +271,7 @@ export class Growth {
   }
 
   /**
-   * The size of the replaced rows that a compaction can delete only once there is another revision. While a member runs
-   * a release before 0.3.0, the leader can't add an empty revision for that (`reclaim`). A full store must then accept
+   * The size of the replaced rows that a compaction can delete only once there is another revision. A full store accepts
    * a write that needs less space than it frees in this way.
    */
   private reclaimableBytes(): number {

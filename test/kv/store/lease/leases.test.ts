@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { decodeCommand } from "../../../../src/kv/command-codec.ts";
-import { exactRules, trimRules } from "../../../../src/kv/rules.ts";
+import { trimRules } from "../../../../src/kv/rules.ts";
 import { decodeAnswer, encodeQuery } from "../../../../src/kv/query-codec.ts";
 import type { CommandBody, CommandResult, LeaseId } from "../../../../src/kv/model.ts";
 import { countedStore } from "../counted-rows.ts";
@@ -213,20 +213,18 @@ describe("with a grace", () => {
     return store;
   }
 
-  const timerOf = (store: TestStore, rules: number): CommandBody =>
-    decodeCommand(store.machine.timerCommand(undefined, rules))!.body;
+  const timerOf = (store: TestStore): CommandBody => decodeCommand(store.machine.timerCommand())!.body;
 
   test("a timer ends only the leases whose grace has passed", () => {
     const store = granted();
     expect(store.machine.nextTimerMs()).toBe(store.nowMs + 1500);
-    store.run(timerOf(store, exactRules), 1500);
+    store.run(timerOf(store), 1500);
     expect([statusOf(store, "1"), statusOf(store, "2")]).toEqual([null, [1200, 0]]);
   });
 
-  test("nodes of earlier releases get the timer that they know, and new nodes refuse the other one as they do", () => {
+  test("earlier rules refuse such a timer", () => {
     const store = granted();
-    expect(timerOf(store, trimRules)).toEqual(timer);
     store.rules = trimRules;
-    expect(reasonOf(store.run(timerOf(store, exactRules), 1500))).toBe("malformed");
+    expect(reasonOf(store.run(timerOf(store), 1500))).toBe("malformed");
   });
 });
