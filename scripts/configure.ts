@@ -19,6 +19,5 @@ if (warnings.length > 0) {
 
   ${lines.join("\n  ")}
 
-Keep them for all later deploys. They also hold for the state of npm start. If this Worker has been deployed before,
-delete them again: a later format ends its rollback, and needs a deploy of its own (docs/operate/upgrading.md).`);
+Keep them for all later deploys.`);
 }

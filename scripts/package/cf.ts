@@ -53,7 +53,7 @@ const files = {
         observability: { enabled: true, logs: { invocationLogs: false } },
         triggers: [triggers.scheduled({ schedule: "0 * * * *" })],
         env: { LABEL: bindings.secret(), ASSETS: bindings.assets(), RAFT_BACKUPS: bindings.r2() },
-      }), { format: "0.8", jurisdiction: "eu" }),
+      }), { jurisdiction: "eu" }),
     });`,
   ".dev.vars.staging": "LABEL=Secret\n",
   "failover.js": `import assert from "node:assert/strict";

@@ -12,7 +12,7 @@ import { checkNodeSettings } from "../env.ts";
 import { type MemberSpecification, objectName } from "../protocol/calls.ts";
 import { withCalmTiming } from "./calm-timing.ts";
 import type { Address } from "./control.ts";
-import { variablesOfState } from "./first-variables.ts";
+import { firstVariables } from "./first-variables.ts";
 import { type LocalWorker, startWorkers } from "./local-worker.ts";
 import { hostOf, type Project } from "./project.ts";
 import { lockState } from "./state-lock.ts";
@@ -82,7 +82,7 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   };
   checkNodeSettings(givenTo(host));
   const unlockState = lockState(statePath);
-  const first = host.hasShippedConfiguration === true ? variablesOfState(statePath, givenTo(host)) : {};
+  const first = host.hasShippedConfiguration === true ? firstVariables(givenTo(host)) : {};
   const variablesOf = (one: Project): Readonly<Record<string, unknown>> => ({
     ...(one === host && first),
     ...givenTo(one),

@@ -12,9 +12,7 @@ export function isSettingError(message: string | undefined): boolean {
   return message?.startsWith(prefix) === true;
 }
 
-/**
- * Receives a validation error that 0.2.0 has ignored. Deployments may have such a setting, so it causes only a warning.
- */
+/** Receives a problem that the setting's reader can work around. A running deployment must not fail over it. */
 export type Warn = (problem: string) => void;
 
 export function warnOfUnknown(table: object, known: readonly string[], path: string, warn: Warn | undefined): void {

@@ -31,7 +31,7 @@ export class ProcessCluster {
     this.network = network;
   }
 
-  static async make({ nodes: count, seed, mutant, format }: ChaosOptions): Promise<ProcessCluster> {
+  static async make({ nodes: count, seed, mutant }: ChaosOptions): Promise<ProcessCluster> {
     const script = await bundleWorker("test/chaos/worker.ts");
     await stopBundler();
     const folder = mkdtempSync(join(tmpdir(), "durable-raft-chaos-"));
@@ -43,7 +43,7 @@ export class ProcessCluster {
     // Other processes may reuse these addresses, so the nodes only serve requests with this word.
     const word = randomUUID();
     const place = { folder, network: address, word, scriptPath };
-    const nodes = settingsOf(count, place, { CHAOS_MUTANT: mutant, ...(format && { RAFT_FORMAT: format }) }).map(
+    const nodes = settingsOf(count, place, { CHAOS_MUTANT: mutant }).map(
       (settings) => new NodeHandle(settings, word, reaper, (line) => cluster.heard(settings.node, line)),
     );
     const urlOf = (id: string): string | null =>

@@ -98,11 +98,8 @@ test.each<[string, object, Files]>([
   expect(await add(folder)).toContain("Nothing was changed");
 });
 
-test("keeps the regions and the format of nodes that may have data", async () => {
-  const settings = wranglerToml("app", { template: "replicated", layout: presets.asia }).replaceAll(
-    /^RAFT_FORMAT.*/gm,
-    "",
-  );
+test("keeps the regions of nodes that may have data", async () => {
+  const settings = wranglerToml("app", { template: "replicated", layout: presets.asia });
   const folder = project({ "wrangler.toml": settings, "src/worker.ts": "export default {}" });
   const { vars } = read(folder, "wrangler.toml");
   await expect(add(folder, { regions: "world" })).rejects.toThrow("already chosen");
@@ -174,7 +171,7 @@ test.each([
   ["dependencies", { ...rooms, env: { live: rooms } }],
   ["devDependencies", { env: { live: rooms } }],
   ["dependencies", { exports: { Room: { type: "durable-object" } }, env: { live: {} } }],
-  ["dependencies", { ...store, vars: { RAFT_FORMAT: "0.4" }, env: { live: rooms } }],
+  ["dependencies", { ...store, vars: { RAFT_REPAIR: { spareRegions: ["wnam"] } }, env: { live: rooms } }],
 ])("sets no variable that a replicated class reads: case %#", async (table, settings) => {
   const folder = project({
     "wrangler.json": json(settings),

@@ -16,7 +16,6 @@ import {
   type Plot,
   play,
   prepare,
-  withEarlierFormat,
   withKeptLeader,
   withLargeNumbers,
   withSlowCommits,
@@ -88,10 +87,8 @@ export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
   const routing = new Random(seed, "routing");
   const routed = routing.chance(0.9) ? withWorldRouting(ruled, routing) : ruled;
   const kept = new Random(seed, "leader").chance(0.9) ? withKeptLeader(routed) : routed;
-  const format = new Random(seed, "format");
-  const stored = format.chance(0.25) ? withEarlierFormat(kept, format) : kept;
   const commits = new Random(seed, "commits");
-  const plot = commits.chance(0.5) ? withSlowCommits(stored, commits) : stored;
+  const plot = commits.chance(0.5) ? withSlowCommits(kept, commits) : kept;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 

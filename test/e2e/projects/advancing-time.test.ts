@@ -22,7 +22,7 @@ beforeAll(async () => {
     compatibility_date: "2026-10-01",
     durable_objects: { bindings: Object.entries(classes).map(([name, own]) => ({ name, class_name: own })) },
     migrations: [{ tag: "v1", new_sqlite_classes: Object.values(classes) }],
-    vars: { RAFT_FORMAT: "0.5", RAFT_MEMBERS: [{ id: "n1" }, { id: "n2" }, { id: "n3" }] },
+    vars: { RAFT_MEMBERS: [{ id: "n1" }, { id: "n2" }, { id: "n3" }] },
   };
   const config = join(folder, "wrangler.json");
   writeFileSync(config, JSON.stringify(settings));

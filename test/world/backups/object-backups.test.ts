@@ -494,7 +494,6 @@ test("the later backups of a copy of the Worker are neither listed as objects no
 });
 
 test.each([
-  [{ RAFT_FORMAT: "0.4" }, "misconfigured", "RAFT_FORMAT"],
   [{ RAFT_BACKUPS: undefined }, "misconfigured", "RAFT_BACKUPS"],
   [{ RAFT_BACKUP_PLAN: { classes: ["Room"] } }, "backup_unmatched", "no such binding"],
 ])("with %o, objects serve, and health and the trigger name the mistake", (vars, code, text) =>
@@ -510,18 +509,6 @@ test("runBackups saves the planned classes of a Worker without a store", () =>
     await world.say("1", "a");
     expect(await world.backUp(runBackups)).toEqual(["a"]);
   }));
-
-test("a Worker with only classes can raise its format once its objects have had time to restart", () => {
-  const version = { id: "new", timestamp: "" };
-  return play(new Rooms(Room, { vars: { RAFT_FORMAT: "0.4", RAFT_VERSION: version } }), async (world) => {
-    version.timestamp = new Date(Date.now()).toISOString();
-    const format = { can_raise: false, unasked: ["ROOM", "PLAIN"] };
-    expect(await world.http("deployment/health")).toMatchObject({ format });
-    await world.sleep(11 * 60_000);
-    expect(await world.http("deployment/health")).toMatchObject({ format: { can_raise: true } });
-    expect(await world.raftctl("status --all")).toMatch(/The Worker reads the format 0.8.*at 100%/);
-  });
-});
 
 test("a Worker without a store requires its token, and has no routes for keys", () =>
   play(new Rooms(Room, { vars: { API_TOKEN: "secret" } }), async (world) => {

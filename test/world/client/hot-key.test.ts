@@ -1,6 +1,6 @@
 /** Many requests change one key: they share commits within an isolate, take turns across isolates, and may be canceled. */
 
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { type RaftBinding, type RaftClient, remove, skip, type Transaction } from "../../../src/client/index.ts";
 import { bindingUrl } from "../../../src/client/transport/http.ts";
 import { extent } from "../../support/extent.ts";
@@ -32,34 +32,32 @@ function withoutGrace(worker: AppWorker): AppWorker {
   return worker;
 }
 
-describe.each(["0.3", "0.5"] as const)("in an aged group of format %s", (format) => {
-  test("50 requests of an isolate share two calls, and each has its own revision", () =>
-    onStage({ format, isAged: true, isolates: 1, at: ["us"] }, async (stage) => {
-      const before = stage.worker(0).calls;
-      const added = await rush(stage, "update", 50);
-      expect(stage.worker(0).calls - before).toBe(2);
-      expect(added.map(({ sum }) => sum)).toEqual(added.map((_, at) => at + 1));
-      expect((await stage.other.request((raft) => raft.list({ prefix: "_raft/" }))).entries).toEqual([]);
-    }));
+test("50 requests of an isolate share two calls, and each has its own revision", () =>
+  onStage({ isAged: true, isolates: 1, at: ["us"] }, async (stage) => {
+    const before = stage.worker(0).calls;
+    const added = await rush(stage, "update", 50);
+    expect(stage.worker(0).calls - before).toBe(2);
+    expect(added.map(({ sum }) => sum)).toEqual(added.map((_, at) => at + 1));
+    expect((await stage.other.request((raft) => raft.list({ prefix: "_raft/" }))).entries).toEqual([]);
+  }));
 
-  test("all visitors that stay are served during an overload, while others leave", () =>
-    onStage({ format, isAged: true, isolates: 6 }, async (stage) => {
-      for (const worker of stage.workers.slice(3)) withoutGrace(worker);
-      const visits = extent({ share: format === "0.5" ? 160 : 40, all: 480 });
-      const served: number[] = [];
-      const timesMs = await every(stage, atRandom(stage, 8), visits, async (at) => {
-        const visit = stage.worker(at).visit((raft) => append(raft, at));
-        if (stage.random.chance(0.8)) return await stage.timed(() => visit.response.then(() => served.push(at)));
-        await stage.sleep(stage.random.below(600));
-        visit.leave();
-        return 0;
-      });
-      const list = (await stage.other.request((raft) => raft.getJson<number[]>("list"))) ?? [];
-      expect(served.filter((at) => !list.includes(at))).toEqual([]);
-      expect(new Set(list).size).toBe(list.length);
-      expect(Math.max(...timesMs)).toBeLessThan(20_000);
-    }));
-});
+test("all visitors that stay are served during an overload, while others leave", () =>
+  onStage({ isAged: true, isolates: 6 }, async (stage) => {
+    for (const worker of stage.workers.slice(3)) withoutGrace(worker);
+    const visits = extent({ share: 160, all: 480 });
+    const served: number[] = [];
+    const timesMs = await every(stage, atRandom(stage, 8), visits, async (at) => {
+      const visit = stage.worker(at).visit((raft) => append(raft, at));
+      if (stage.random.chance(0.8)) return await stage.timed(() => visit.response.then(() => served.push(at)));
+      await stage.sleep(stage.random.below(600));
+      visit.leave();
+      return 0;
+    });
+    const list = (await stage.other.request((raft) => raft.getJson<number[]>("list"))) ?? [];
+    expect(served.filter((at) => !list.includes(at))).toEqual([]);
+    expect(new Set(list).size).toBe(list.length);
+    expect(Math.max(...timesMs)).toBeLessThan(20_000);
+  }));
 
 const enroll = (raft: RaftClient) =>
   raft.transaction(async (tx: Transaction) =>

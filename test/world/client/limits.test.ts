@@ -1,27 +1,16 @@
-/** Tests rate limits in aged groups, under overload, and across formats, releases and restores. */
+/** Tests rate limits in aged groups, under overload, and across restores. */
 
 import { describe, expect, expectTypeOf, test } from "vitest";
 import type { LimitOptions } from "../../../src/client/index.ts";
 import type { ClusterMs, Update } from "../../../src/kv/model.ts";
-import { loadRelease } from "../../released/nodes.ts";
-import { Client } from "../../system/client.ts";
-import { Isolate } from "../../system/isolate.ts";
+import type { Client } from "../../system/client.ts";
 import { type Rule, visit } from "../figures/limits.ts";
-import { atRandom, every } from "../benchmark/scenes.ts";
+import { every } from "../benchmark/scenes.ts";
 import { onStage } from "../stage.ts";
 import { inProject, minute, type World } from "../world.ts";
 
-const released = await loadRelease("d354855a");
-
 function limit(stage: World, at: number, options: LimitOptions, name = "ada") {
   return stage.worker(at).request((raft) => raft.limit(name, options));
-}
-
-/** An isolate with a format of its own, as during a deploy. */
-function callerWith(project: World, format: string, app?: typeof released.default): Client {
-  const name = project.nameIsolate("@enam");
-  const isolate = new Isolate(name, { ...project.envOf(name), RAFT_FORMAT: format }, project.timeline, app);
-  return new Client("@enam.client", isolate, project.runtime, []);
 }
 
 async function post(
@@ -39,58 +28,56 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
   const options = { max: 3, windowMs: minute, sliding };
   const path = `limits/ada?window=10m&sliding=${sliding}`;
 
-  describe.each(["0.4", "0.5"] as const)("in format %s", (format) => {
-    test("a window keeps its length in an aged group", () =>
-      onStage({ format, isAged: true }, async (stage) => {
-        const whole = { ...options, cost: 3, windowMs: 10 * minute };
-        await limit(stage, 0, whole);
-        await stage.sleep(5000);
-        const { retryAfterMs } = await limit(stage, 0, whole);
-        expect(retryAfterMs).toBeCloseTo(whole.windowMs - 5000, -3);
-        await stage.sleep(retryAfterMs);
-        expect((await limit(stage, 0, whole)).allowed).toBe(true);
-      }));
+  test("a window keeps its length in an aged group", () =>
+    onStage({ isAged: true }, async (stage) => {
+      const whole = { ...options, cost: 3, windowMs: 10 * minute };
+      await limit(stage, 0, whole);
+      await stage.sleep(5000);
+      const { retryAfterMs } = await limit(stage, 0, whole);
+      expect(retryAfterMs).toBeCloseTo(whole.windowMs - 5000, -3);
+      await stage.sleep(retryAfterMs);
+      expect((await limit(stage, 0, whole)).allowed).toBe(true);
+    }));
 
-    test("a reset or refund holds at once in its isolate, and within two seconds in others", () =>
-      onStage({ format }, async (stage) => {
-        await limit(stage, 0, { ...options, cost: 3 });
-        for (const at of [0, 1]) expect((await limit(stage, at, options)).allowed).toBe(false);
-        const refund = () =>
-          stage.worker(0).request((raft) => raft.refundLimit("ada", { ...options, idempotencyKey: "r" }));
-        await refund().then(refund);
-        expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 0 });
-        expect((await limit(stage, 0, options)).allowed).toBe(false);
-        await stage.worker(0).request((raft) => raft.resetLimit("ada"));
-        expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 2 });
-        await stage.sleep(2000);
-        const both = await Promise.all([limit(stage, 1, options), limit(stage, 1, options)]);
-        expect(both.map(({ allowed }) => allowed)).toEqual([true, true]);
-        await Promise.all(
-          stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", { ...options, cost: 2 }))),
-        );
-        expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
-      }));
+  test("a reset or refund holds at once in its isolate, and within two seconds in others", () =>
+    onStage({}, async (stage) => {
+      await limit(stage, 0, { ...options, cost: 3 });
+      for (const at of [0, 1]) expect((await limit(stage, at, options)).allowed).toBe(false);
+      const refund = () =>
+        stage.worker(0).request((raft) => raft.refundLimit("ada", { ...options, idempotencyKey: "r" }));
+      await refund().then(refund);
+      expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 0 });
+      expect((await limit(stage, 0, options)).allowed).toBe(false);
+      await stage.worker(0).request((raft) => raft.resetLimit("ada"));
+      expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 2 });
+      await stage.sleep(2000);
+      const both = await Promise.all([limit(stage, 1, options), limit(stage, 1, options)]);
+      expect(both.map(({ allowed }) => allowed)).toEqual([true, true]);
+      await Promise.all(
+        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", { ...options, cost: 2 }))),
+      );
+      expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
+    }));
 
-    test("a repeated refund with the options of its call refunds once, also with the longest idempotency key", () =>
-      onStage({ format, isolates: 1 }, async (stage) => {
-        const keyed = { ...options, idempotencyKey: "k".repeat(256) };
-        for (const given of [options, keyed]) await limit(stage, 0, given);
-        for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed));
-        expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
-      }));
+  test("a repeated refund with the options of its call refunds once, also with the longest idempotency key", () =>
+    onStage({ isolates: 1 }, async (stage) => {
+      const keyed = { ...options, idempotencyKey: "k".repeat(256) };
+      for (const given of [options, keyed]) await limit(stage, 0, given);
+      for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed));
+      expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
+    }));
 
-    test("a restore into a new group keeps the count and its end", () =>
-      inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
-        await post(project, "weur", `${path}&max=1`);
-        await project.sleep(6 * minute);
-        await post(project, "weur", "backups");
-        await project.ask("weur", "PUT", "groups/copy");
-        await post(project, "weur", "restore?into=copy");
-        expect(await post(project, "weur", `groups/copy/${path}&max=1`)).toMatchObject({ allowed: false });
-        await project.sleep(4 * minute + 11_000);
-        expect(await post(project, "weur", `groups/copy/${path}&max=1`)).toMatchObject({ allowed: true });
-      }));
-  });
+  test("a restore into a new group keeps the count and its end", () =>
+    inProject({}, async (project) => {
+      await post(project, "weur", `${path}&max=1`);
+      await project.sleep(6 * minute);
+      await post(project, "weur", "backups");
+      await project.ask("weur", "PUT", "groups/copy");
+      await post(project, "weur", "restore?into=copy");
+      expect(await post(project, "weur", `groups/copy/${path}&max=1`)).toMatchObject({ allowed: false });
+      await project.sleep(4 * minute + 11_000);
+      expect(await post(project, "weur", `groups/copy/${path}&max=1`)).toMatchObject({ allowed: true });
+    }));
 
   test("a minute of overload with departing visitors admits max in each window, and spares the leader", () =>
     onStage({ isAged: true }, async (stage) => {
@@ -142,37 +129,6 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       await stage.sleep((await limit(stage, 0, short)).retryAfterMs);
       expect((await limit(stage, 0, short)).allowed).toBe(true);
     }));
-
-  test("isolates with different formats share the count, the refunds and the retries", () =>
-    inProject({}, async (project) => {
-      const [former, lower, raised] = [
-        callerWith(project, "0.4", released.default),
-        callerWith(project, "0.4"),
-        callerWith(project, "0.5"),
-      ];
-      const take = (from: Client, key?: string) => post(project, from, `${path}&max=20`, key);
-      for (const from of [former, raised]) {
-        expect(await take(from, "a")).toMatchObject({ allowed: true, remaining: 19 });
-      }
-      for (const from of [raised, lower]) expect(await take(from, "b")).toMatchObject({ allowed: true, remaining: 18 });
-      await post(project, lower, path.replace("?", "/refund?"));
-      const results = await every(project, atRandom(project, 300), 60, (at) => take(at % 2 === 0 ? lower : raised));
-      expect(results.filter(({ allowed }) => allowed === true)).toHaveLength(19);
-    }));
-
-  test.each([
-    ["0.4.0", { nodeClass: released.KeyValueNode }],
-    ["an earlier format", {}],
-  ])("a raised isolate counts together with 0.4.0 at nodes of %s", (_, nodes) =>
-    inProject({ ...nodes, vars: { RAFT_FORMAT: "0.4" } }, async (project) => {
-      const [former, raised] = [callerWith(project, "0.4", released.default), callerWith(project, "0.5")];
-      const allowed = [];
-      for (const from of [former, raised, former, raised]) {
-        allowed.push((await post(project, from, `${path}&max=2`))["allowed"]);
-      }
-      expect(allowed).toEqual([true, true, false, false]);
-    }),
-  );
 
   test("a count that is restored from a past revision still expires", () =>
     inProject({}, async (project) => {
@@ -235,8 +191,8 @@ test("a token reaches no limit outside its prefix, even a remembered one, and ke
 describe("the middleware", () => {
   const rule = { max: 1, windowMs: minute };
 
-  test.each(["0.4", "0.5"] as const)("decides for any amount and name in format %s", (format) =>
-    onStage({ format }, async (stage) => {
+  test("decides for any amount and name", () =>
+    onStage({}, async (stage) => {
       const long = "é".repeat(20_000);
       const cases: [string, Partial<Rule>, number[]][] = [
         ["suspended", { max: 0 }, [429, 429]],
@@ -251,8 +207,7 @@ describe("the middleware", () => {
         const ask = async () => (await visit(stage.other, name, { ...rule, ...more })).status;
         expect([more, await ask(), await ask()]).toEqual([more, ...statuses]);
       }
-    }),
-  );
+    }));
 
   test("keeps page views out of a route's lower limit with the same name", () =>
     onStage({}, async ({ other }) => {

@@ -44,29 +44,24 @@ test("a waiter whose connections break keeps its position, and then its lock", (
     expect(order).toEqual([0, 1, 2]);
   }));
 
-test.each(["0.5", "0.4"])(
-  "under format %s, a refused caller is out of the queue before it revokes its lease",
-  (format) =>
-    inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
-      const raft = clientOf(project);
-      const counts: number[] = [];
-      const refused = clientOf(project, async (send, url, init) => {
-        if (init.method === "DELETE") counts.push((await raft.list({ limit: 1000 })).entries.length);
-        return await send(url, init);
-      });
-      await raft.withLock("l", () =>
-        expect(refused.withLock("l", { waitMs: 500 }, () => {})).rejects.toThrow("lock_held"),
-      );
-      const slots = format === "0.5" ? 200 : 100;
-      await raft.batch(
-        Array.from({ length: slots }, (_, at) => ({ put: { key: `_raft/p/permits/${at}`, value: "" } })),
-      );
-      await expect(refused.withPermit("p", { slots, waitMs: 0 }, () => {})).rejects.toMatchObject({
-        facts: { ahead: slots },
-      });
-      expect(counts).toEqual([1, slots]);
-    }),
-);
+test("a refused caller is out of the queue before it revokes its lease", () =>
+  inProject({}, async (project) => {
+    const raft = clientOf(project);
+    const counts: number[] = [];
+    const refused = clientOf(project, async (send, url, init) => {
+      if (init.method === "DELETE") counts.push((await raft.list({ limit: 1000 })).entries.length);
+      return await send(url, init);
+    });
+    await raft.withLock("l", () =>
+      expect(refused.withLock("l", { waitMs: 500 }, () => {})).rejects.toThrow("lock_held"),
+    );
+    const slots = 200;
+    await raft.batch(Array.from({ length: slots }, (_, at) => ({ put: { key: `_raft/p/permits/${at}`, value: "" } })));
+    await expect(refused.withPermit("p", { slots, waitMs: 0 }, () => {})).rejects.toMatchObject({
+      facts: { ahead: slots },
+    });
+    expect(counts).toEqual([1, slots]);
+  }));
 
 test("callers at servers with and without the routes of places share locks, permits and results", () =>
   inProject({}, async (project) => {
@@ -144,12 +139,8 @@ test("once warns of an empty name", () =>
     warn.mockRestore();
   }));
 
-test.each([
-  ["0.5", 1],
-  ["0.5", 2],
-  ["0.4", 2],
-])("under format %s with %i slots, a waiter whose turn comes at its deadline works", (format, slots) =>
-  inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
+test.each([1, 2])("with %i slots, a waiter whose turn comes at its deadline works", (slots) =>
+  inProject({}, async (project) => {
     const raft = clientOf(project);
     for (let slot = 0; slot < slots; slot += 1) await raft.put(`_raft/p/permits/${slot}`, "");
     const late = clientOf(project, async (send, url, init) => {

@@ -1,6 +1,6 @@
 /** Locks, permits and `once` in an aged group, under overload and with visitors that leave. */
 
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { isLong } from "../../support/extent.ts";
 import { holds, type Rush, rush } from "./rush.ts";
 import { onStage } from "../stage.ts";
@@ -19,55 +19,53 @@ const loads: Rush[] = [
   ...(isLong ? [{ slots: 130, waitMs: 0, perSecond: 100, seconds: 6, workMs: 2000 }] : []),
 ];
 
-describe.each(["0.5", "0.4"] as const)("format %s", (format) => {
-  test.each(loads)("in a rush, $slots slots stay busy and only the surplus is refused", (load) =>
-    onStage({ format, isAged: true, isolates: 6 }, async (stage) => {
-      const { most, busyShare, errors } = await rush(stage, load);
-      expect(most).toBeLessThanOrEqual(load.slots);
-      expect(busyShare).toBeGreaterThan(0.5);
-      expect([...errors]).toEqual(["lock_held"]);
-      await stage.sleep(5000);
-      expect(await placesIn(stage)).toBe(0);
-    }),
-  );
+test.each(loads)("in a rush, $slots slots stay busy and only the surplus is refused", (load) =>
+  onStage({ isAged: true, isolates: 6 }, async (stage) => {
+    const { most, busyShare, errors } = await rush(stage, load);
+    expect(most).toBeLessThanOrEqual(load.slots);
+    expect(busyShare).toBeGreaterThan(0.5);
+    expect([...errors]).toEqual(["lock_held"]);
+    await stage.sleep(5000);
+    expect(await placesIn(stage)).toBe(0);
+  }),
+);
 
-  test.each(Object.entries(holds))("work of %s ends, whenever its visitor leaves", (call, hold) =>
-    onStage({ format, isAged: true }, async (stage) => {
-      for (let leavesMs = 1; leavesMs < 1500; leavesMs += 190) {
-        const runs = { begun: 0, ended: 0 };
-        const work = async (): Promise<void> => {
-          runs.begun += 1;
-          await stage.sleep(600);
-          runs.ended += 1;
-        };
-        const visit = stage.worker(2).visit((raft) => hold(raft, work, call === "once" ? `${leavesMs}` : "gpu"));
-        await stage.sleep(leavesMs);
-        visit.leave();
-        await stage.sleep(2000);
-        if (call === "once") await stage.other.request((raft) => raft.once(`${leavesMs}`, { waitMs: 0 }, work));
-        expect({ ...runs, places: await placesIn(stage) }).toEqual({ begun: 1, ended: 1, places: 0 });
-      }
-    }),
-  );
+test.each(Object.entries(holds))("work of %s ends, whenever its visitor leaves", (call, hold) =>
+  onStage({ isAged: true }, async (stage) => {
+    for (let leavesMs = 1; leavesMs < 1500; leavesMs += 190) {
+      const runs = { begun: 0, ended: 0 };
+      const work = async (): Promise<void> => {
+        runs.begun += 1;
+        await stage.sleep(600);
+        runs.ended += 1;
+      };
+      const visit = stage.worker(2).visit((raft) => hold(raft, work, call === "once" ? `${leavesMs}` : "gpu"));
+      await stage.sleep(leavesMs);
+      visit.leave();
+      await stage.sleep(2000);
+      if (call === "once") await stage.other.request((raft) => raft.once(`${leavesMs}`, { waitMs: 0 }, work));
+      expect({ ...runs, places: await placesIn(stage) }).toEqual({ begun: 1, ended: 1, places: 0 });
+    }
+  }),
+);
 
-  test.each([
-    ["withLock", 1],
-    ["withPermit", 3],
-  ] as const)("a waiter of %s leaves the queue within seconds of its visitor", (call, slots) =>
-    onStage({ format, isAged: true }, async (stage) => {
-      const start = (at: number) => stage.worker(at).visit((raft) => holds[call](raft, () => stage.sleep(200_000)));
-      for (let slot = 0; slot < slots; slot += 1) start(0);
-      await stage.sleep(1000);
-      for (const leavesMs of [1, 150, 250, 900, 3000, 30_300]) {
-        const visit = start(2);
-        await stage.sleep(leavesMs);
-        visit.leave();
-        await stage.sleep(4000);
-        expect(await placesIn(stage), `after ${leavesMs} ms`).toBe(slots);
-      }
-    }),
-  );
-});
+test.each([
+  ["withLock", 1],
+  ["withPermit", 3],
+] as const)("a waiter of %s leaves the queue within seconds of its visitor", (call, slots) =>
+  onStage({ isAged: true }, async (stage) => {
+    const start = (at: number) => stage.worker(at).visit((raft) => holds[call](raft, () => stage.sleep(200_000)));
+    for (let slot = 0; slot < slots; slot += 1) start(0);
+    await stage.sleep(1000);
+    for (const leavesMs of [1, 150, 250, 900, 3000, 30_300]) {
+      const visit = start(2);
+      await stage.sleep(leavesMs);
+      visit.leave();
+      await stage.sleep(4000);
+      expect(await placesIn(stage), `after ${leavesMs} ms`).toBe(slots);
+    }
+  }),
+);
 
 test("a permit whose key is deleted aborts its work within a second", () =>
   onStage({}, async (stage) => {

@@ -1,8 +1,7 @@
 /** Tests the numbers in etcd's headers by which Patroni recognizes an outdated node. */
 
 import { expect, test } from "vitest";
-import { profiles } from "../../../src/settings/timing.ts";
-import { loadRelease } from "../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { inProject, minute, type World } from "../world.ts";
 
 type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;
@@ -27,8 +26,8 @@ test("a watch event has the term of its write, which another isolate has made", 
     await events.cancel();
   }));
 
-test("a restore into a new deployment gives a new cluster_id, which 0.3.0 ignores and keeps", async () => {
-  const released = await loadRelease("05641c9");
+test("a restore into a new deployment gives a new cluster_id, which a rollback keeps", async () => {
+  const released = await loadRelease(previousRelease);
   const [lost, body] = await inProject({}, async (project) => {
     const { cluster_id: id } = await call(project, "kv/put");
     const { text } = await project.ask("weur", "GET", "export");
@@ -36,23 +35,19 @@ test("a restore into a new deployment gives a new cluster_id, which 0.3.0 ignore
     expect((await call(project, "kv/put")).cluster_id).toBe(id);
     return [id, text] as const;
   });
-  // 0.3.0 has no built-in profile.
-  await inProject(
-    { vars: { RAFT_FORMAT: "0.3", RAFT_PROFILE: "world", RAFT_TIMINGS: { world: profiles.world } } },
-    async (project) => {
-      expect((await project.ask("weur", "POST", "import", { body })).status).toBe(200);
-      await project.trigger();
-      const { cluster_id: id } = await call(project, "kv/put");
-      expect(id).not.toBe(lost);
-      const classes = [...project.objects.values()].map((object) => [object, object.nodeClass] as const);
-      for (const isRolledBack of [true, false]) {
-        for (const [object, own] of classes) object.nodeClass = isRolledBack ? released.KeyValueNode : own;
-        await project.deploy();
-        await project.sleep(minute);
-        for (const method of ["kv/range", "kv/put", "cluster/member/list"]) {
-          expect((await call(project, method)).cluster_id).toBe(isRolledBack ? lost : id);
-        }
+  await inProject({}, async (project) => {
+    expect((await project.ask("weur", "POST", "import", { body })).status).toBe(200);
+    await project.trigger();
+    const { cluster_id: id } = await call(project, "kv/put");
+    expect(id).not.toBe(lost);
+    const classes = [...project.objects.values()].map((object) => [object, object.nodeClass] as const);
+    for (const isRolledBack of [true, false]) {
+      for (const [object, own] of classes) object.nodeClass = isRolledBack ? released.KeyValueNode : own;
+      await project.deploy();
+      await project.sleep(minute);
+      for (const method of ["kv/range", "kv/put", "cluster/member/list"]) {
+        expect((await call(project, method)).cluster_id).toBe(id);
       }
-    },
-  );
+    }
+  });
 });
