@@ -58,16 +58,25 @@ export function machineTables(sql: Sql): readonly string[] {
   const select =
     "SELECT name, iif(rootpage = 0, sql, '') AS text FROM sqlite_schema WHERE type = 'table' ORDER BY name";
   const all = sql.exec<{ name: string; text: string }>(select).toArray();
-  const shadows = all.flatMap(({ name, text }) => {
-    const kind = tokensOf(text).find((_, at, tokens) => tokens[at - 1]?.key === "using");
-    return (shadowEnds.get(kind?.value ?? "") ?? []).map((end) => folded(`${name}_${end}`));
-  });
+  const shadows = all.flatMap(({ name, text }) =>
+    (shadowEnds.get(moduleOf(text)) ?? []).map((end) => folded(`${name}_${end}`)),
+  );
   const ordinary = all.filter(({ name, text }) => text === "" && !shadows.includes(folded(name)));
   return ordinary.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
 }
 
 export function isVirtual({ type, sql }: SchemaEntry): boolean {
   return type === "table" && sql.startsWith("CREATE VIRTUAL");
+}
+
+/** @param created the statement that creates a virtual table */
+export function moduleOf(created: string): string {
+  return tokensOf(created).find((_, at, tokens) => tokens[at - 1]?.key === "using")?.value ?? "";
+}
+
+/** Whether it is a virtual table with rows that no other table has. */
+export function storesRows(entry: SchemaEntry): boolean {
+  return isVirtual(entry) && shadowEnds.has(moduleOf(entry.sql)) && optionOf(entry, "content") === undefined;
 }
 
 /**
@@ -77,7 +86,7 @@ export function isVirtual({ type, sql }: SchemaEntry): boolean {
 const options = ["content", "content_rowid", "columnsize"] as const;
 
 /** Returns the case-folded value of an option of a virtual table. */
-export function optionOf({ sql }: SchemaEntry, option: (typeof options)[number]): string | undefined {
+export function optionOf({ sql }: Pick<SchemaEntry, "sql">, option: (typeof options)[number]): string | undefined {
   const tokens = tokensOf(sql);
   const isOption = (key = ""): boolean => key !== "" && options.find((name) => name.startsWith(key)) === option;
   return tokens.find((_, at) => tokens[at - 1]?.key === "=" && isOption(tokens[at - 2]?.key))?.value;
@@ -91,6 +100,15 @@ export function rebuilding(name: string): string {
   return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
 }
 
+/** Returns the statements that replace a virtual table by one like this, with its settings and without rows. */
+export function recreating(sql: Sql, { name, sql: created }: SchemaEntry): readonly string[] {
+  const select = `SELECT quote(k) || ', ' || quote(v) AS pair FROM ${quoted(`${name}_config`)} WHERE k <> 'version'`;
+  const settings = moduleOf(created) === "fts5" ? sql.exec<{ pair: string }>(select).toArray() : [];
+  const table = quoted(name);
+  const setting = settings.map(({ pair }) => `INSERT INTO ${table} (${table}, rank) VALUES (${pair})`);
+  return [`DROP TABLE IF EXISTS ${table}`, created, ...setting];
+}
+
 /**
  * No statement can create `sqlite_sequence` directly. SQLite creates it with the first table that has `AUTOINCREMENT`,
  * and keeps it.
@@ -100,14 +118,23 @@ const creatingSequences = [
   'DROP TABLE "raft_staged_ (counter)"',
 ];
 
+/** Takes the statements of a state without tables. */
+const placeholder = "raft_cut_ (no table)";
+
+/** Leaves out the virtual tables that store rows, each of which needs `VirtualRows`. */
 export function readDefinitions(sql: Sql, tables: readonly string[], schema = readSchema(sql)): readonly Definition[] {
   const rest = [
     ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
     // Once a full-text index `x` exists, SQLite refuses a view or trigger with a name such as `x_content`.
-    ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
+    ...schema
+      .filter((entry) => isVirtual(entry) && !storesRows(entry))
+      .flatMap((entry) => recreating(sql, entry).concat(moduleOf(entry.sql) === "fts5" ? rebuilding(entry.name) : [])),
     ...(hasSequences(sql) && countingTables(schema).length === 0 ? creatingSequences : []),
     ...[...readSequences(sql, countingTables(schema))].flatMap(([table, last]) => settingSequence(table, last)),
   ];
+  if (tables.length === 0) {
+    return [{ table: placeholder, definition: " (none)", indexes: [`DROP TABLE ${quoted(placeholder)}`, ...rest] }];
+  }
   return tables.map((table, at) => {
     const { definition, indexes } = readShape(sql, table);
     return { table, definition, indexes: at === tables.length - 1 ? [...indexes, ...rest] : indexes };
@@ -208,6 +235,15 @@ export function keyIndexes(
     before: missing.map(({ child, from }, at) => `CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`),
     after: missing.map((_, at) => `DROP INDEX IF EXISTS ${name(at)}`),
   };
+}
+
+/** Runs `work`, which fills these tables. SQLite refuses to write a table whose parent is missing, so that gets a stand-in. */
+export function withMissingParents(sql: Sql, tables: readonly { readonly table: string }[], work: () => void): void {
+  const keys = tables.flatMap(({ table }) => foreignKeysOf(sql, table)).filter(({ parent }) => !hasTable(sql, parent));
+  const missing = Map.groupBy(keys, ({ parent }) => parent);
+  for (const [parent, toParent] of missing) sql.exec(`CREATE TABLE ${quoted(parent)} (${standInFor(toParent)})`);
+  work();
+  for (const parent of missing.keys()) sql.exec(`DROP TABLE ${quoted(parent)}`);
 }
 
 /** Runs `work`, between whose statements foreign keys may be violated. */

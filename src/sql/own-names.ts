@@ -56,12 +56,11 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
 /** The table with the remembered results of a replicated object's calls. `exactlyOnce` keeps its results there too. */
 export const keptResultsTable = "replicated_calls";
+/** The view with the `StateRecord` of a user's state machine. With this prefix, 0.9.0 takes it for the node's own too. */
+export const stateRecordView = "raft_watch_state";
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
-/**
- * The triggers and tables of an export's cut begin with this. After a rollback, 0.3.0 takes these triggers for outdated ones of
- * its own, and drops them.
- */
+/** The triggers and tables of an export's cut begin with this. */
 export const exportPrefix = `${triggerPrefix}export_`;
 /**
  * The table in which triggers note the keys of the rows that a class changes. The triggers write only while the table

@@ -112,6 +112,10 @@ export function readSchema(sql: Sql, table: string | null = null): readonly Sche
   return entries.filter(({ name }) => name === table || !(isLocalName(name) || name.startsWith("sqlite_")));
 }
 
+export function hasRows(sql: Sql, table: string): boolean {
+  return sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length > 0;
+}
+
 /** Describes columns of a table for `readExact`. */
 export function toRead({ affinities }: TableShape, columns: readonly string[]): readonly ReadColumn[] {
   return columns.map((column) => ({ name: quoted(column), affinity: affinities.get(column) ?? "numeric" }));

@@ -130,12 +130,9 @@ test("a node that cannot start logs the reason once", async () => {
   log.mockRestore();
 });
 
-test.each([
-  [{ rules: 256 }, "rules must be an integer from 0 to 255"],
-  [{ tables: ["mistyped"] }, "mistyped is missing, or not an ordinary table"],
-])("a new node does not start with a state machine that has %j", async (members, reason) => {
-  faults.members = members;
-  await expect(new NumberGroup().status("n1")).rejects.toThrow(reason);
+test("a new node does not start with a state machine whose rules are out of range", async () => {
+  faults.members = { rules: 256 };
+  await expect(new NumberGroup().status("n1")).rejects.toThrow("rules must be an integer from 0 to 255");
 });
 
 test("a node with data starts although its tables can't be copied", async () => {
@@ -145,7 +142,11 @@ test("a node with data starts although its tables can't be copied", async () => 
     const statuses = await Promise.all(group.ids.map((id) => group.status(id)));
     return statuses.every(({ log }) => log.appliedIndex > 0) ? true : null;
   });
-  faults.members = { tables: ["mistyped"] };
+  for (const id of group.ids) {
+    await runInDurableObject(group.stub(id), (_, { storage }) => {
+      storage.sql.exec("CREATE VIRTUAL TABLE blind USING fts5(v, content = '')");
+    });
+  }
   for (const id of group.ids) await group.abort(id);
   await expect(group.add((await group.leader()).id, 2)).resolves.toBeGreaterThan(0);
 });

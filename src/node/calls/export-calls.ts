@@ -23,7 +23,7 @@ import { recover } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
 import { MachineSnapshots } from "../snapshot/machine-snapshots.ts";
-import { exportPeer } from "../snapshot/snapshot-store.ts";
+import { exportIndex, exportPeer } from "../snapshot/snapshot-store.ts";
 import { addPage, emptyChecksum } from "../transport/snapshot-page.ts";
 import { canApply } from "../turn/applier.ts";
 import { positionOf } from "./lifecycle-calls.ts";
@@ -137,11 +137,11 @@ export class ExportCalls {
     // Committed commands that are not applied yet may create a table, so they are applied before the tables are
     // checked.
     driver.current(nowMs);
-    const unfit = store.exportRefusal();
+    const unfit = store.refusal();
     if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());
     const isSound = driver.isActive && driver.readRefusal === null;
     const isCurrent = isSound && node.stored.identity.groupId === groupId && log.appliedIndex >= minIndex;
-    const id = isCurrent ? driver.snapshots.openExport(driver.current(nowMs).tables, nowMs) : null;
+    const id = isCurrent ? driver.snapshots.openExport([], nowMs) : null;
     if (id === null) {
       const reason = isCurrent ? "the leader is sending a snapshot to another node" : "the leader has changed";
       return refuse(refusal("timeout", reason), node.answeredBy());
@@ -163,9 +163,7 @@ export class ExportCalls {
     if (isJoint(raft.configuration)) return membersChange;
     const refused = sequence === 0 ? this.restoreRefusal(request, node) : null;
     if (refused !== null) return refused;
-    // The receiver drops a snapshot that is behind its log. No entry reaches this index, so that never happens to these
-    // pages.
-    const snapshot = { ...raft.snapshot(), index: Number.MAX_SAFE_INTEGER };
+    const snapshot = { ...raft.snapshot(), index: exportIndex };
     const message = {
       type: "installSnapshot",
       from: exportPeer,
@@ -177,13 +175,14 @@ export class ExportCalls {
     const page = { done: bytes[0] === 1, bytes: bytes.subarray(1) };
     const checksum = addPage(sequence === 0 ? emptyChecksum : (store.staging()?.checksum ?? emptyChecksum), page);
     const part = { message, cutId: described.id, sequence, checksum, page };
-    const taken = snapshots.receiver.take(part, raft, node.driver.machine.tables, () => false, node.nowMs());
+    const taken = snapshots.receiver.take(part, raft, [], () => false, node.nowMs());
     if (taken.detail.startsWith("no space")) return noSpace;
     if (taken.detail === "" && taken.sequence <= sequence) return importEnded;
-    const foreign = taken.detail || (sequence === 0 ? store.importRefusal() : null);
+    const unfit = taken.detail && `The export is from another state machine: ${taken.detail}`;
+    const foreign = unfit || (sequence === 0 ? store.importRefusal() : null);
     if (foreign === null) return null;
     snapshots.receiver.discard();
-    return refusal("foreign_export", `The export is from another state machine: ${foreign}`);
+    return refusal("foreign_export", foreign);
   }
 
   /** Makes a forced recovery, with the staged pages in place of the state. A repeated call changes nothing. */

@@ -40,7 +40,11 @@ export function otherMachineRefusal(
 ): Refused | null {
   const meant = machinePaths.has(path) ? headers.get(internalHeader.machine) : null;
   const machine: Partial<StateMachine> = node.environment.machine;
-  if (meant === "once") return !runsClass && machine.tables?.includes(keptResultsTable) === true ? null : notWrapped;
+  if (meant === "once") {
+    // A program's own wrapper around `exactlyOnce` may pass on only the members that it knows.
+    const isWrapped = machine.readsEnvelopes ?? machine.tables?.includes(keptResultsTable) === true;
+    return !runsClass && isWrapped ? null : notWrapped;
+  }
   if (runsClass) return null;
   if (meant === "class") return notClass;
   if (meant !== "store") return null;

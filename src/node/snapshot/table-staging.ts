@@ -11,7 +11,7 @@ import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { RowBlock } from "../../sql/page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
-import { listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
+import { hasRows, listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
 
 export const stagedPrefix = "raft_staged_";
 
@@ -43,8 +43,7 @@ export class TableStaging {
    * node for long. A unique index is not moved, since the original needs it to refuse rows.
    */
   takeIndexes(table: string): void {
-    const rows = this.sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray();
-    if (rows.length === 0) moveIndexes(this.sql, table, stagedPrefix + table);
+    if (!hasRows(this.sql, table)) moveIndexes(this.sql, table, stagedPrefix + table);
   }
 
   /** Throws an `UnfitRowError` for an invalid row, after rows before it were added. */
@@ -81,6 +80,8 @@ export class TableStaging {
     const [name, staged] = [quoted(table), stagedName(table)];
     const { columns, key } = readShape(sql, table);
     const insert = `INSERT INTO ${name} (${listed(columns)})`;
+    // A foreign key that does not fit its parent fails every insert, so such a table is empty.
+    if (!hasRows(sql, stagedPrefix + table)) return this.drop(table);
     if (columns.length <= maxValues) sql.exec(`${insert} SELECT ${listed(columns)} FROM ${staged}`);
     else {
       // The result of a `SELECT` can't have this many columns, so the rows are copied one by one, with a subquery for

@@ -83,7 +83,7 @@ test("all blocks compile, and the counter has at most 35 lines", () => {
   expect(counter.trim().split("\n").length).toBeLessThanOrEqual(35);
 });
 
-test("the page's test passes, and fails for a counter that leaves its table out of snapshots", async () => {
+test("the page's test passes, also for a counter that does not list its table", async () => {
   const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/local/testing.ts");
   const run = async (name: string, program: string): Promise<string> => {
     mkdirSync(join(folder, name, "src"), { recursive: true });
@@ -99,9 +99,7 @@ test("the page's test passes, and fails for a counter that leaves its table out 
     return (await running.catch((error: unknown) => error as { stdout: string })).stdout;
   };
   expect(await run("whole", counter)).toContain("# pass 1");
-  expect(await run("forgetful", counter.replace("allTables(sql)", "[]"))).toMatch(
-    /machine_warning[^]*expected: \|-\s+42\s+actual: \|-\s+2\s/,
-  );
+  expect(await run("unlisted", counter.replace("allTables(sql)", "[]"))).toContain("# pass 1");
 });
 
 test("a key keeps its result through a crash and a deploy", async () => {

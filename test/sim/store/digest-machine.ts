@@ -46,7 +46,7 @@ export class DigestMachine implements StateMachine {
     }
   }
 
-  get tables(): readonly string[] {
+  get tables(): readonly string[] | undefined {
     return this.inner.tables;
   }
 

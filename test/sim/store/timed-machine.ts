@@ -20,7 +20,7 @@ export class TimedMachine implements StateMachine {
     this.cells = cells;
   }
 
-  get tables(): readonly string[] {
+  get tables(): readonly string[] | undefined {
     return this.inner.tables;
   }
 

@@ -24,7 +24,7 @@ export class WatchedMachine implements StateMachine {
     this.timerCommand = () => inner.timerCommand();
   }
 
-  get tables(): readonly string[] {
+  get tables(): readonly string[] | undefined {
     return this.inner.tables;
   }
 

@@ -10,11 +10,6 @@ import { inScene } from "./scene.ts";
 
 /** The draws that the library does not pass yet. */
 const pending: readonly (TraitName | EpisodeName)[] = [
-  "foreign keys and triggers",
-  "virtual tables",
-  "a table that is not listed",
-  "no list of tables",
-  "migrations by commands",
   "a start that throws",
   "a caught error of a type",
   "time and chance",

@@ -1,0 +1,133 @@
+/**
+ * Runs the start of a user's state machine, so that it takes effect whole or not at all.
+ *
+ * Each node starts at its own position in the log, and as often as it is evicted. So a start may write rows only together
+ * with a change of the definitions, which happens once. Otherwise `INSERT OR IGNORE` of a first row would bring that row back
+ * on one node, after a command has deleted it.
+ */
+
+import { definitionChanges } from "../../sql/definition-changes.ts";
+import { RowHash } from "../../sql/row-hash.ts";
+import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
+import type { Bindings } from "../base/machine-sql.ts";
+
+export interface StartHost {
+  /** The node's database. */
+  readonly sql: Sql;
+  /** The SQL of the state machine. */
+  readonly machineSql: Sql;
+  /** Runs work whose writes an exception undoes. */
+  transaction(work: () => void): void;
+}
+
+const writing = /\b(?:into|update|delete|drop)\b/i;
+/** Bounds the text of the record, which a node reads at each start. */
+const maxRemembered = 1000;
+const undo = new Error("undo");
+
+export class MachineStart {
+  /** The definitions before the start. */
+  readonly schema: readonly SchemaEntry[];
+  private readonly host: StartHost;
+  /** The hashes of the statements that may write. */
+  private readonly writes = new Set<string>();
+  /** The statements that have changed rows, by their hashes. */
+  private readonly changes = new Map<string, string>();
+  private skipped: ReadonlySet<string> = new Set();
+  private hasDroppedTable = false;
+  private hasEnded = false;
+
+  constructor(host: StartHost) {
+    this.host = host;
+    this.schema = readSchema(host.sql);
+  }
+
+  /**
+   * Creates the state machine. If it repeats changes of rows that an earlier start has made, they are undone, and it is
+   * created once more without those statements.
+   *
+   * @param known the hashes of what earlier starts have written. Undefined if they have left no record
+   * @throws if it changes rows in a new way and changes no definition, because the program expects that to take effect
+   */
+  run(create: (sql: Sql) => StateMachine, known: readonly string[] | undefined): StateMachine {
+    const isComplete = known !== undefined && known.length < maxRemembered;
+    let machine = this.attempt(create);
+    if (machine === null && [...this.changes.keys()].every((hash) => !isComplete || known.includes(hash))) {
+      this.skipped = new Set(this.changes.values());
+      machine = this.attempt(create);
+    }
+    this.hasEnded = true;
+    if (machine !== null) return machine;
+    const [, text] =
+      [...this.changes].findLast(([hash]) => known?.includes(hash) !== true) ?? [...this.changes][0] ?? [];
+    throw new Error(
+      `createStateMachine changes rows of existing tables, which each node would do at another position in the log. Send a command in place of this statement: ${text}`,
+    );
+  }
+
+  /** Returns `known` for the next start. */
+  remembered(known: readonly string[]): readonly string[] {
+    return [...new Set([...known, ...this.writes])].slice(-maxRemembered);
+  }
+
+  /** Returns null, and undoes the start, if it has changed rows and no definition. */
+  private attempt(create: (sql: Sql) => StateMachine): StateMachine | null {
+    let machine: StateMachine | null = null;
+    this.changes.clear();
+    try {
+      this.host.transaction(() => {
+        machine = create({ exec: (text, ...bindings) => this.exec(text, bindings) });
+        if (this.changes.size > 0 && !this.hasDefined) throw undo;
+      });
+      return machine;
+    } catch (error) {
+      if (error === undo) return null;
+      throw error;
+    }
+  }
+
+  private get hasDefined(): boolean {
+    const textOf = (schema: readonly SchemaEntry[]): string => JSON.stringify(schema.map(({ sql }) => sql).toSorted());
+    return this.hasDroppedTable || textOf(this.schema) !== textOf(readSchema(this.host.sql));
+  }
+
+  private exec<Row extends SqlRow>(text: string, bindings: Bindings): SqlCursor<Row> {
+    const { sql, machineSql } = this.host;
+    if (this.hasEnded || !writing.test(text) || onlyTunesSearch(text)) return machineSql.exec(text, ...bindings);
+    if (this.skipped.has(text)) return sql.exec("SELECT 1 WHERE 0");
+    const total = (): unknown => sql.exec("SELECT total_changes() AS total").toArray()[0]?.["total"];
+    const before = total();
+    const cursor = machineSql.exec<Row>(text, ...bindings);
+    const hash = hashOf(text, bindings);
+    this.writes.add(hash);
+    if (total() !== before) this.changes.set(hash, text);
+    // A table that is dropped and created again needs its rows, although its definition is the same.
+    this.hasDroppedTable ||= definitionChanges(text).some(
+      ({ verb, kind, name }) =>
+        verb === "drop" && kind === "table" && this.schema.some((entry) => folded(entry.name) === name),
+    );
+    return cursor;
+  }
+}
+
+/** Whether the text only gives commands to full-text tables, such as `INSERT INTO x (x) VALUES ('optimize')`. */
+function onlyTunesSearch(text: string): boolean {
+  return tokensOf(text).every(({ key }, at, tokens) => {
+    if (key !== "into") return !writing.test(key);
+    const [table, bracket, column, next, second] = tokens.slice(at + 1, at + 6);
+    // An ordinary table can have a column of its own name too.
+    const isCommand = next?.key === ")" ? commands.has(tokens[at + 7]?.value ?? "") : second?.value === "rank";
+    return bracket?.key === "(" && table?.value === column?.value && isCommand;
+  });
+}
+
+const commands = new Set(["rebuild", "optimize", "integrity-check"]);
+
+function hashOf(text: string, bindings: Bindings): string {
+  const hash = new RowHash();
+  hash.add(text.replaceAll(/\s+/g, " "));
+  for (const value of bindings) hash.add(value instanceof Uint8Array ? new Uint8Array(value).buffer : value);
+  return hash.value;
+}
