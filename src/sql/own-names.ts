@@ -19,6 +19,7 @@ const nodeTables = [
   "recovery",
   "region",
   "staging",
+  "start",
   "state",
 ];
 /**
