@@ -53,12 +53,17 @@ test("a distant client makes no attempt whose response would come too late", asy
   }
 });
 
-test("if later responses are lost, the error has the known cause and is ambiguous", async () => {
-  server.group.elect(null);
-  const tripsMs = [0];
-  const raft = clientAt(() => tripsMs.pop() ?? 60_000);
-  expect(await errorOf(raft.put("a", "1"))).toMatchObject({ code: "no_leader", ambiguous: true });
-});
+// The jitter decides whether the last attempt ends with the call, or just before it.
+test.each([0, 0.25, 0.5, 0.75, 0.99])(
+  "if later responses are lost, the error has the known cause and is ambiguous (jitter %d)",
+  async (jitter) => {
+    vi.spyOn(Math, "random").mockReturnValue(jitter);
+    server.group.elect(null);
+    const tripsMs = [0];
+    const raft = clientAt(() => tripsMs.pop() ?? 60_000);
+    expect(await errorOf(raft.put("a", "1"))).toMatchObject({ code: "no_leader", ambiguous: true });
+  },
+);
 
 test("an aborted call names its earlier failure", async () => {
   server.group.elect(null);

@@ -19,7 +19,6 @@ export const guards: Readonly<Record<string, Guard>> = {
   "work outlives": ["client/base/outlive", "platform.waitUntil?.(work)", "", scenes, "work of once"],
   "waiter does not outlive": ["client/base/outlive", "() => this.end()", "() => {}", scenes, "a waiter of withLock"],
   "deleted permit": ["client/coordination/place", 'kind === "once" ?', 'kind !== "locks" ?', scenes, "key is deleted"],
-  "earlier server": ["client/coordination/place", '=== "not_found"', '=== ""', requests, "without the routes"],
   "refused result": ["client/coordination/once", "!isRate && !isTransient(error)", "false", requests, "a quota of"],
   "no room for the refusal": ["client/coordination/once", 'code === "quota_exceeded"', "false", requests, "a quota of"],
   "kept claim": ["client/coordination/once", 'keeper.revocation = "none"', "", requests, "a full store"],

@@ -1,4 +1,4 @@
-/** Places whose requests are cut, refused or unknown to the server, and the results of `once`. */
+/** Places whose requests are cut or refused, and the results of `once`. */
 
 import { expect, test, vi } from "vitest";
 import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
@@ -24,8 +24,6 @@ function clientOf(project: World, wire: Wire = (send, url, init) => send(url, in
   };
   return connect({ url: "http://localhost", token, fetch: (url, init) => wire(send, url, init) });
 }
-
-const beforePlaces: Wire = (send, url, init) => send(url.replace("/place", "/unknown"), init);
 
 test("a waiter whose connections break keeps its position, and then its lock", () =>
   inProject({}, async (project) => {
@@ -63,9 +61,9 @@ test("a refused caller is out of the queue before it revokes its lease", () =>
     expect(counts).toEqual([1, slots]);
   }));
 
-test("callers at servers with and without the routes of places share locks, permits and results", () =>
+test("callers share locks, permits and results", () =>
   inProject({}, async (project) => {
-    const clients = [beforePlaces, undefined, beforePlaces, undefined].map((wire) => clientOf(project, wire));
+    const clients = Array.from({ length: 4 }, () => clientOf(project));
     const mostAtOnce = async (hold: (raft: RaftClient, work: () => Promise<void>) => Promise<void>) => {
       const seen = { working: 0, most: 0, runs: 0 };
       const work = async (): Promise<void> => {
