@@ -205,7 +205,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return this.#host.access.present("connected()").parts.presence.in(topic);
   }
 
-  // It can also be behind `version` while nodes of 0.2.0 remain.
   /**
    * The version that the tables have at present, during a call. It can be ahead of `version` after a rollback of your
    * code.

@@ -24,10 +24,7 @@ export function marksAfter(sql: Sql, prefix: string): readonly string[] {
   return found.toArray().map(({ name }) => name.slice(prefix.length));
 }
 
-/**
- * Sets a mark. The first one creates the table through the log, because a node of 0.2.0 does not create it at its
- * start.
- */
+/** Sets a mark. The first one creates the table through the log. */
 export function writeMark(sql: Sql, name: string, value: number): void {
   if (!exists(sql)) {
     sql.exec(

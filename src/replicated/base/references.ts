@@ -11,7 +11,7 @@ import { isOfPlatform, OpenTarget } from "./runtime.ts";
 
 /**
  * The receiver of a function gets a list of the names of its fields. If the list has this entry, the function can have
- * a field of any name. A Worker of 0.8.0 takes the entry for one more field.
+ * a field of any name.
  */
 export const anyField = "#any";
 

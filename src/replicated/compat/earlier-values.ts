@@ -20,7 +20,7 @@ import { encodeForPut } from "../codec/values.ts";
  */
 export const earlierValuesTable = "replicated_earlier_values";
 const mark = "earlier values";
-/** The node's own values at its last start. They change if a deploy goes back to 0.2.0. */
+/** The node's own values at its last start. They differ if 0.2.0 has run again since. */
 const seenTable = "raft_watch_values";
 const columns = "(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID";
 

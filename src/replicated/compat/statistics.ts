@@ -2,7 +2,7 @@
  * Deletes what `ANALYZE` has stored in 0.2.0, because a node that got a snapshot lacks it and would choose other plans.
  *
  * Later releases ignore `ANALYZE`. Some statements go to the log as text, and every node must then visit their rows in
- * the same order. So `ClassMachine` calls this once no member runs 0.2.0.
+ * the same order. So `ClassMachine` calls this after the last entry that 0.2.0 can have written.
  */
 
 import type { Sql } from "../../state-machine.ts";

@@ -23,13 +23,6 @@ const firstId = 2 ** 52;
  * class can have a method of such a name.
  */
 const prefix = "#effect ";
-/**
- * How far a copy is backdated. If the deployment is rolled back to 0.6.0, that release makes the effects itself, and
- * treats their copies as schedules of a missing method. It keeps such a schedule until it is an hour late. Another
- * upgrade in that hour would turn the copy into an effect again, and so repeat it. So a copy is an hour late from the
- * start.
- */
-const backdatedMs = 3_600_000;
 const maxBytesPerCommand = 32_000_000;
 const uncopied = `replicated_effects WHERE ${firstId} + number NOT IN (SELECT id FROM replicated_schedules)`;
 /** The name of the mark (a named number in a replicated table) that stores this object's origin. */
@@ -66,7 +59,7 @@ export function copyEffects(sql: Sql, { clusterMs, timeMs }: Clock): void {
   noteEffect(sql, { origin, number: last.number });
   const insert = `INSERT INTO replicated_schedules SELECT ${firstId} + number, ?, ?,
     ? || json_array(target, id, ends_ms, method, CAST(? AS INTEGER)), effect FROM ${uncopied} AND number <= ?`;
-  sql.exec(insert, clusterMs, timeMs - backdatedMs, prefix, origin, last.number);
+  sql.exec(insert, clusterMs, timeMs, prefix, origin, last.number);
 }
 
 /** Notes that this object has had the effects of an origin up to this one. Returns false if that was known. */

@@ -75,7 +75,7 @@ export function keepRedefinedTables({ sql, recorder, parts }: MethodsHost): void
 export function dropErasedTables(host: MethodsHost): boolean {
   const names = host.capture.watch().tables.map(({ name }) => name);
   if (names.some((name) => host.sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0)) return false;
-  // A leader of 0.3.0 ignores the mark, and can have stored any amount since.
+  // 0.3.0 ignored the mark, and can have stored any amount since.
   const select = `SELECT total(length(key) + length(value) + 32) AS bytes FROM ${valuesTable}`;
   if (Number(host.sql.exec(select).toArray()[0]?.["bytes"]) > maxChangeBytes / 2) return false;
   dropTables(host);

@@ -23,8 +23,8 @@ export function namesPartTable({ statement }: { readonly statement: string }): b
 }
 
 /**
- * The database for statements about these tables alone. Their creation is not in the log, because a node of 0.2.0 has
- * them from its start. So one node can have them empty while another has none.
+ * The database for statements about these tables alone. Their creation is not in the log, and a node that 0.2.0 has
+ * created has them from its start. So one node can have them empty while another has none.
  */
 export class PartTables implements Sql {
   /** Whether the tables are created. `ClassMachine` restores this flag when a transaction is undone. */

@@ -67,8 +67,8 @@ export class GatedSocket {
   }
 
   send(message: unknown): void {
-    // A class can send to all sockets of `getWebSockets()` without catching errors, because 0.4.0 listed only open
-    // ones. So a message to a socket that was listed while closing is dropped without an error.
+    // A close leaves only after its commit, so `getWebSockets()` lists the socket for longer than in a plain object. A
+    // message to it is dropped without an error, which would end a broadcast halfway.
     if (this.isListedAfterClose) return;
     if (this.hasClosed.here) throw new TypeError("Can't call WebSocket send() after close().");
     const copy = copyOf(message);

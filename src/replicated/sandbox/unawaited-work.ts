@@ -60,7 +60,7 @@ export class UnawaitedWork {
     }
   }
 
-  /** @param isAsync false for a method that 0.2.0 could run, whose work may reach the outside after the call */
+  /** @param isAsync false for a method that has returned no promise, whose work may reach the outside after the call */
   throwIfCutShort(isAsync: boolean): void {
     if (this.refusal !== null && this.hasRejection && (isAsync || this.hasRefusedTimer)) throw this.refusal;
     if (!isAsync || !this.isOpen) return;

@@ -19,7 +19,7 @@ export interface LiveRequest {
   readonly state: string | null;
   /** The last message that the client has seen; null for a new one. */
   readonly after: number | null;
-  /** Whether the client takes several frames in one message of the WebSocket, one a line. Missing for 0.2.0. */
+  /** Whether the client takes several frames in one message of the WebSocket, one a line. */
   readonly takesLines?: boolean;
 }
 

@@ -150,7 +150,7 @@ export class Messages {
     this.restartAt(Math.max(this.last + 2, timeMs * numbersPerMs), timeMs);
   }
 
-  /** No client has the empty topic. Nodes of 0.2.0, too, take the gap before this number for deleted messages. */
+  /** No client has the empty topic. The gap before this number counts as deleted messages. */
   private restartAt(number: number, timeMs: number): void {
     this.sql.exec("INSERT INTO replicated_messages VALUES (?, ?, '', 'message', 'null')", number, timeMs);
     this.sql.exec("DELETE FROM replicated_messages WHERE number < ?", number);

@@ -23,9 +23,7 @@ export const valueStatements = {
   removeAll: "DELETE FROM replicated_values",
 } as const;
 
-/**
- * Creates the table through the log when it is first needed, because a node of 0.2.0 does not create it at its start.
- */
+/** Creates the table through the log when it is first needed. */
 export function createValues(sql: Sql): void {
   sql.exec(valueStatements.create);
 }

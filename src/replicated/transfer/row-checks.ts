@@ -23,7 +23,7 @@ export interface SourceColumns {
   /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
-  /** The types of the columns, as `typesOf` returns them. 0.2.0 sends none. */
+  /** The types of the columns, as `typesOf` returns them. A page that only empties its table has none. */
   readonly types?: readonly string[];
   /** The columns that the source computes. The rows have no values for them. */
   readonly generated?: readonly string[];

@@ -80,17 +80,8 @@ export interface TablePage extends SourceColumns {
   readonly source?: string;
   /** How many steps of its move or restore have succeeded. */
   readonly step?: number;
-  /** The range begins behind this key. Null: at the first one. */
-  readonly after?: Row | null;
-  /** The range ends with this key. Null: with the last one. */
-  readonly upTo?: Row | null;
-  readonly rows?: readonly Row[];
-  /**
-   * `after`, `upTo` and `rows` in the encoding of a snapshot, which keeps all values exact. A page has either this
-   * field or those three. 0.2.0 sends only the three, and fails on a page without them, which is intended: it would
-   * change some values.
-   */
-  readonly exact?: Uint8Array;
+  /** The range and its rows, in the encoding of a snapshot, which keeps all values exact. See `contentOf`. */
+  readonly exact: Uint8Array;
   /** The digits of the last rowid that the table has handed out, if it has `AUTOINCREMENT`. */
   readonly sequence?: string | null;
   /**
@@ -160,8 +151,7 @@ const maxDeletedBytes = 20_000_000;
 
 /**
  * Creates the table with the number of the latest copy. That number is negative from the first change of a restore to
- * its last, which shows that the rows are incomplete. The sign serves as the flag because nodes of 0.2.0 have no other
- * column.
+ * its last, which shows that the rows are incomplete.
  */
 export function createImports(sql: Sql): void {
   sql.exec(
@@ -209,12 +199,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
       host.adoption?.move(page);
     } else if ("position" in page) keepPart(sql, page);
     else if ("hold" in page) changeHold(sql, page, now);
-    // Workers of 0.2.0 send nothing again.
-    else if (page.exact === undefined) importPage(host, page, now, () => true);
-    else if (
-      !goesOn(0) ||
-      !importPage(host, withParts(sql, page, page.exact), now, goesOn, at === 0 ? undefined : freeBytes)
-    ) {
+    else if (!goesOn(0) || !importPage(host, withParts(sql, page), now, goesOn, at === 0 ? undefined : freeBytes)) {
       return at;
     } else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
     if ("step" in page) countStep(sql, page.copy, page.step);
@@ -287,8 +272,7 @@ function importPage(
   // A restore has tried its rows before. To fail now would leave the object unusable.
   if (range !== null && page.version === undefined) {
     refuseLargeRows(sql, table, range);
-    // Workers of 0.2.0 send inexact values.
-    if (page.exact !== undefined) requireStored(sql, table, range, columns, rows);
+    requireStored(sql, table, range, columns, rows);
   }
   if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
     for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
@@ -398,17 +382,14 @@ function insert(capture: RowCapture, table: WatchedTable, inserts: readonly Chan
   return changes;
 }
 
-/**
- * Stores a part of a large page. Its table is created through the log, because a node of 0.2.0 does not create it
- * itself.
- */
+/** Stores a part of a large page. */
 function keepPart(sql: Sql, { position, bytes }: PagePart): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
   sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);
   sql.exec("INSERT INTO replicated_import_parts VALUES (?, ?)", position, bytes);
 }
 
-function withParts(sql: Sql, page: TablePage, rest: Uint8Array): TablePage {
+function withParts(sql: Sql, page: TablePage): TablePage {
   if ((page.parts ?? 0) === 0) return page;
   const select = "SELECT bytes FROM replicated_import_parts ORDER BY position";
   const parts = sql.exec<{ bytes: ArrayBuffer }>(select).toArray();
@@ -416,7 +397,7 @@ function withParts(sql: Sql, page: TablePage, rest: Uint8Array): TablePage {
   sql.exec("DELETE FROM replicated_import_parts");
   const writer = new ByteWriter();
   for (const { bytes } of parts) writer.raw(new Uint8Array(bytes));
-  return { ...page, exact: writer.raw(rest).finish() };
+  return { ...page, exact: writer.raw(page.exact).finish() };
 }
 
 function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock, hasJournals: boolean): void {
@@ -437,12 +418,12 @@ function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock, has
   }
 }
 
-export function contentOf({ after = null, upTo = null, rows = [], exact }: Omit<TablePage, "copy">): {
+/** The range begins behind the key `after`, and ends with the key `upTo`. Null stands for an end of the table. */
+export function contentOf({ exact }: Pick<TablePage, "exact">): {
   after: Row | null;
   upTo: Row | null;
   rows: readonly Row[];
 } {
-  if (exact === undefined) return { after, upTo, rows };
   const [first, last, all] = decodePage(exact);
   return { after: first?.rows[0] ?? null, upTo: last?.rows[0] ?? null, rows: all?.rows ?? [] };
 }

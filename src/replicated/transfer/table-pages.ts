@@ -15,7 +15,7 @@ import { readFirstRows, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts"
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];
-export type Page = Omit<TablePage, "copy"> & { readonly exact: Uint8Array };
+export type Page = Omit<TablePage, "copy">;
 
 /** Returns the first page of a range. `last` is the key of its last row if the range has more. */
 export function readPage(

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Plugin } from "esbuild";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { bundleWorker } from "../../../src/local/bundle.ts";
+import { bundle, bundleWorker } from "../../../src/local/bundle.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
 import { places } from "../../support/places.ts";
 import { steady } from "../../support/steady-timing.ts";
@@ -28,13 +29,19 @@ const service = createServer((request, response) => {
 });
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
 
+/** Builds the library without its wrappers, to show what the runtime does by itself. */
+const withoutWrappers: Plugin = {
+  name: "without wrappers",
+  setup: (build) => build.onLoad({ filter: /ways-out\.ts$/ }, () => ({ contents: "export function holdWaysOut() {}" })),
+};
+
 beforeAll(async () => {
   await once(service.listen(0, "127.0.0.1"), "listening");
   const API = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
   const entry = "test/support/ways-out-worker.ts";
-  const script = await bundleWorker(entry);
+  const unwrapped = (await bundle({ entryPoints: [entry], plugins: [withoutWrappers] })).script;
   miniflare = await startWorkers(
-    Object.entries({ present: "0.5", earlier: "0.4" }).map(([name, RAFT_FORMAT]) => ({
+    Object.entries({ present: await bundleWorker(entry), unwrapped }).map(([name, script]) => ({
       name,
       entry,
       script,
@@ -43,7 +50,7 @@ beforeAll(async () => {
       buckets: ["BUCKET"],
       configured: { config: { env: { DB: { type: "d1", id: "db" } } } } as never,
       namespaces: ["KV"],
-      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, ...steady },
+      variables: { API, RAFT_STRICT: false, ...steady },
       compatibilityDate: readDeployment().compatibilityDate,
     })),
   );
@@ -100,8 +107,8 @@ test("nothing leaves a method of a Replicated class that throws", async () => {
   expect(heardBelow("undone")).toEqual([]);
 });
 
-test("below the format 0.5, only the bindings of env and the exports are held back", async () => {
-  expect(await escapes("EXTENDED", "first", [...bindings, ...unseen], "earlier", unseen.length)).toEqual(
+test("without the wrappers, only the bindings of env and the exports are held back", async () => {
+  expect(await escapes("EXTENDED", "first", [...bindings, ...unseen], "unwrapped", unseen.length)).toEqual(
     unseen.toSorted(),
   );
 });
@@ -130,14 +137,14 @@ const uses = [
 
 test.each(uses)("a plain object and a Worker in the same isolate see no difference: %s", async (way) => {
   const use = { on: "PLAIN", name: "uses", action: "use", ways: [way] } as const;
-  const before = await order(use, "earlier");
+  const before = await order(use, "unwrapped");
   expect(JSON.stringify(before)).not.toMatch(/^"\w*Error/);
   expect([await order(use), await order({ ...use, action: "useInWorker" })]).toEqual([before, before]);
 });
 
 test.each(uses)("a wrapped class sees what a plain object does: %s", async (way) => {
   const use = { name: "uses", action: "use", ways: [way] } as const;
-  expect(await order({ ...use, on: "WRAPPED" })).toEqual(await order({ ...use, on: "PLAIN" }, "earlier"));
+  expect(await order({ ...use, on: "WRAPPED" })).toEqual(await order({ ...use, on: "PLAIN" }, "unwrapped"));
 });
 
 test.each(["first", "later", "lazy", "timer", "synced"] as const)(

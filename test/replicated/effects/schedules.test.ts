@@ -142,26 +142,6 @@ test("schedules wait while the migration fails, and run with mended code", () =>
   expect(notesOf(mended)).toEqual(["waited"]);
 });
 
-test("a method that fails on the old tables during a deploy runs again on the new ones, once", () => {
-  class Newer extends Diary {
-    override migrate(): void {
-      this.sql.exec("ALTER TABLE notes ADD mood");
-    }
-
-    override note(text: string): void {
-      super.note(text);
-      this.sql.exec("UPDATE notes SET mood = 1");
-    }
-  }
-  const old = new ClassNode(new Diary());
-  for (const text of ["kept", "bad"]) old.apply(write("later", 10, text));
-  const node = new ClassNode(new Newer(), { sql: old.sql, version: 2 });
-  for (const timeMs of [10, 11]) node.apply(node.machine.timerCommand(), { timeMs, rules: 1 });
-  expect([notesOf(node), node.failures.length]).toEqual([[], 2]);
-  for (const timeMs of [5000, 5001]) ring(node, timeMs);
-  expect([notesOf(node), node.failures.length, node.machine.nextTimerMs()]).toEqual([["kept"], 3, null]);
-});
-
 test("a leader that has lost its place over a slow method does not run it again, unless the tables have changed", () => {
   const node = new ClassNode(new Diary());
   const runs = vi.spyOn(Diary.prototype, "note");

@@ -148,10 +148,12 @@ test.each(["c0", "C1", "size"])("a key can have the name %s, like a column of th
   expect(exactRows(replicated)).toEqual(exactRows(plain));
 });
 
+const noItems = pageOf({ name: "items", key: ["a", "b"], columns: ["a", "b"] }, null, null, []);
+
 test("a page of an earlier copy is refused, and so are tables that the class lacks", async () => {
   const { plain, replicated, copy } = pair();
   await copy.update();
-  const page = { copy: 0, table: "items", key: ["a", "b"], after: null, upTo: null, columns: ["a", "b"], rows: [] };
+  const page = { ...noItems, copy: 0 };
   expect(() => take(replicated, page)).toThrow("A later copy");
   expect(() => take(replicated, { ...page, copy: 1, columns: ["c"] })).toThrow("no column c");
   plain.exec("CREATE TABLE more (id INTEGER PRIMARY KEY)");
@@ -226,7 +228,7 @@ test("a column that is added during the copy arrives with its values", async () 
 
 test("an object that has moved can't replace the rows again", () => {
   const { replicated } = pair();
-  const page = { copy: 1, table: "items", key: ["a", "b"], columns: ["a", "b"] };
+  const page = { ...noItems, copy: 1 };
   take(replicated, { moved: "one" });
   expect(() => take(replicated, { ...page, source: "one" })).toThrow("has moved before");
   take(replicated, { ...page, source: "other" });

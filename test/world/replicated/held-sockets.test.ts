@@ -3,6 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { replicas, replicate } from "../../../src/index.ts";
 import type { KeyValueNode } from "../../../src/kv-node.ts";
+import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { extent, isLong } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { type ClientSocket, ObjectSocket } from "../../system/socket.ts";
@@ -64,10 +65,10 @@ function inRoom(scene: (world: World) => Promise<void>, settings: Partial<WorldS
 }
 
 /** Returns a function that serves requests in a new isolate. */
-function workerAt(world: World, place: Place) {
+function workerAt(world: World, place: Place, using = replicas) {
   const actor = new Actor(world.nameIsolate(place));
   const env = world.envOf(actor.name);
-  const room = replicas(env.RAFT_NODE as DurableObjectNamespace<WrappedRoom>, env).get("room");
+  const room = using(env.RAFT_NODE as DurableObjectNamespace<WrappedRoom>, env).get("room");
   return async <Result>(use: (stub: typeof room) => Promise<Result>): Promise<Result> => {
     // A Worker passes its own request on, which has the visitor's place.
     Object.assign(Request.prototype, { cf: callers[place] });
@@ -227,29 +228,31 @@ test("a leader with sockets sits out 25 slow seconds, and yields if the trouble 
     expect(client.seen).toEqual([1012]);
   }));
 
-test("while the formats of the nodes differ, clients can join, and a relayed socket closes under a leader of 0.5", () =>
-  inRoom(async (world) => {
-    vi.stubGlobal("WebSocket", ObjectSocket);
-    onTestFinished(() => void vi.unstubAllGlobals());
-    const [upgraded, envOf] = [new Set<string>(), world.envOf.bind(world)];
-    world.envOf = (name) =>
-      Object.defineProperty(envOf(name), "RAFT_FORMAT", { get: () => (upgraded.has(name) ? "0.5" : "0.4") });
-    const upgrade = async (name: string): Promise<void> => {
-      await world.sleep(45_000);
-      upgraded.add(name);
-      world.object(name).crash();
-    };
-    const echo = async (client: Awaited<ReturnType<typeof enter>>): Promise<unknown[]> => {
-      client.send("echo");
-      await world.sleep(5000);
-      return client.seen.splice(0);
-    };
-    await workerAt(world, "eu")((room) => room.store("first"));
-    const relayed = await enter(world, workerAt(world, "us"));
-    await upgrade("room/n3");
-    expect(await echo(await enter(world, workerAt(world, "as")))).toEqual(["echo"]);
-    expect(await echo(relayed)).toEqual(["echo"]);
-    await upgrade("room/n1");
-    expect(await echo(relayed)).toEqual([1012]);
-    expect(await echo(await enter(world, workerAt(world, "us")))).toEqual(["echo"]);
-  }));
+const previous = await loadReplicated(previousRelease);
+
+test("during a deploy from 0.9.0 without RAFT_FORMAT, its clients can join, and a relayed socket closes under a new leader", () =>
+  inRoom(
+    async (world) => {
+      vi.stubGlobal("WebSocket", ObjectSocket);
+      onTestFinished(() => void vi.unstubAllGlobals());
+      const upgrade = async (name: string): Promise<void> => {
+        await world.sleep(45_000);
+        Object.assign(world.object(name), { nodeClass: WrappedRoom }).crash();
+      };
+      const enterAt = (place: Place) => enter(world, workerAt(world, place, previous.replicas));
+      const echo = async (client: Awaited<ReturnType<typeof enter>>): Promise<unknown[]> => {
+        client.send("echo");
+        await world.sleep(5000);
+        return client.seen.splice(0);
+      };
+      await workerAt(world, "eu")((room) => room.store("first"));
+      const relayed = await enterAt("us");
+      await upgrade("room/n3");
+      expect(await echo(await enterAt("as"))).toEqual(["echo"]);
+      expect(await echo(relayed)).toEqual(["echo"]);
+      await upgrade("room/n1");
+      expect(await echo(relayed)).toEqual([1011]);
+      expect(await echo(await enterAt("us"))).toEqual(["echo"]);
+    },
+    { nodeClass: previous.replicate(Room) as never },
+  ));
