@@ -8,6 +8,7 @@
 
 import { isLaterFormat } from "../../bytes/later-format.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
+import { isStartFailure } from "../../protocol/start-failure.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { groupDeleted } from "../base/errors.ts";
@@ -22,8 +23,8 @@ export const maxStatusMs = 1000;
 
 export interface MemberReport {
   readonly member: MemberSpecification;
-  /** The node's status, or the reason why it is missing. */
-  readonly report: GroupStatus | { readonly reason: string };
+  /** The node's status, or the reason why it is missing, with the exception of a state machine that does not start. */
+  readonly report: GroupStatus | { readonly reason: string; readonly startFailure?: string };
 }
 
 export interface GroupReport {
@@ -71,6 +72,9 @@ function groupReportOf(attempts: readonly NodeAttempt[]): GroupReport {
 function reportOf(attempt: CallResult): MemberReport["report"] {
   if (attempt.kind === "refusal") return { reason: attempt.refusal.code };
   if (attempt.kind === "unreachable" && isLaterFormat(attempt.error)) return { reason: "later_format" };
+  if (attempt.kind === "unreachable" && isStartFailure(attempt.error)) {
+    return { reason: attempt.reason, startFailure: attempt.error };
+  }
   if (attempt.kind === "unreachable") return { reason: attempt.platform?.limit ?? attempt.reason };
   if (attempt.kind === "overloaded") return { reason: attempt.kind };
   const status = readStatus(attempt.body);

@@ -251,6 +251,8 @@ export class RetryLoop {
   private finalError({ code, message, facts }: FinalError): ApiError {
     const { target } = this;
     const { position } = this.state;
+    // An earlier attempt may have taken effect before the nodes have restarted.
+    if (code === "misconfigured") return this.error(code, message, facts && { facts });
     if (facts !== undefined) return leaderError(this.call, code, message, { ambiguous: false, position, facts });
     if (code === "quota_exceeded") {
       target.rate?.giveBack();

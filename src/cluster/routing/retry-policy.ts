@@ -9,6 +9,7 @@
  * time grows in the same way.
  */
 
+import { isStartFailure } from "../../protocol/start-failure.ts";
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
@@ -226,8 +227,16 @@ export function afterRound(state: RetryState, failures: readonly Unserved[], isL
 function startError(failures: readonly Unserved[]): FinalError | undefined {
   const errors = failures.map((one) => (one.kind === "unreachable" ? one.error : undefined));
   if (errors.some(isLaterFormat)) return rolledBack;
+  if (errors.every(isStartFailure) && errors[0] !== undefined) return notStarting(errors[0]);
   const message = errors.find(isSettingError);
   return message === undefined ? undefined : { code: "misconfigured", message };
+}
+
+/** The exception is only among the facts, because it can quote SQL, and a message is safe to show. */
+function notStarting(reason: string): FinalError {
+  const message =
+    "The state machine fails at its start, which was undone. The exception is in facts.reason. Deploy code that starts.";
+  return { code: "misconfigured", message, facts: { reason } };
 }
 
 /** The leader, or the reason why none was found. */
@@ -250,10 +259,13 @@ export interface Discovered {
   readonly hasMajority: boolean;
   /** Whether most voters can't read what a later release has stored. */
   readonly isRolledBack: boolean;
+  /** The exception with which so many voters fail to create their state machine that the others are no majority. */
+  readonly startFailure?: string | undefined;
 }
 
 export function afterDiscovery(state: RetryState, found: Discovered, passedMs: number): RetryDecision {
   if (found.isRolledBack) return { state, next: rolledBack };
+  if (found.startFailure !== undefined) return { state, next: notStarting(found.startFailure) };
   const startFailure = found.answered.length === 0 ? startError(found.failed) : undefined;
   if (startFailure !== undefined || found.leader !== undefined) return { state, next: startFailure ?? "retry" };
   const { failure, silent, platform = state.platform } = found;

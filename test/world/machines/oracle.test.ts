@@ -10,7 +10,6 @@ import { inScene } from "./scene.ts";
 
 /** The draws that the library does not pass yet. */
 const pending: readonly (TraitName | EpisodeName)[] = [
-  "a start that throws",
   "a caught error of a type",
   "time and chance",
   "shared buffers",

@@ -10,6 +10,7 @@
  * responds itself.
  */
 
+import { isStartFailure } from "../../../protocol/start-failure.ts";
 import { isLaterFormat } from "../../../bytes/later-format.ts";
 import type { MemberSpecification, NodeStatus } from "../../../protocol/calls.ts";
 import { Deadline } from "../../../support/time.ts";
@@ -54,6 +55,7 @@ export function askForLeader(
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
   const quiescent: MemberSpecification[] = [];
+  const startFailures: string[] = [];
   const generations = new Map<string, number>();
   // A node of an earlier generation has missed a recovery or a new creation of the group, and can't start an election.
   const isOutdated = ({ id }: MemberSpecification): boolean =>
@@ -72,6 +74,7 @@ export function askForLeader(
       if (status?.standing === "member" && isVoter(member)) serving += 1;
       const fault = attempt.kind === "unreachable" ? attempt.error : status?.paused?.reason;
       if (isLaterFormat(fault) && isVoter(member)) rolledBack += 1;
+      if (isStartFailure(fault) && isVoter(member)) startFailures.push(fault);
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
       // If an operator has chosen a node as leader, the discovery waits for that node, unless it was already in doubt
       // (a call to it had failed or was overdue). So a chosen node that hangs delays only one discovery.
@@ -123,6 +126,7 @@ export function askForLeader(
         restarted: quiescent.find(({ id }) => id === silent),
         hasMajority: 2 * serving > voters.length,
         isRolledBack: 2 * rolledBack > voters.length,
+        startFailure: 2 * startFailures.length >= voters.length ? startFailures[0] : undefined,
       });
     };
     const ask = (nodesToAsk: readonly MemberSpecification[], forMs: number): void => {
