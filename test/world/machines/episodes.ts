@@ -24,12 +24,19 @@ async function write(oracle: Oracle, count = 3): Promise<void> {
   for (let left = count; left > 0; left -= 1) await oracle.send();
 }
 
-async function exportFile(oracle: Oracle): Promise<Uint8Array> {
-  return await oracle.admin(async (admin) => {
+function beginExport({ scene }: Oracle): Promise<Uint8Array> {
+  const exporting = scene.begin(scene.caller(), async (caller) => {
     const chunks: Uint8Array[] = [];
-    for await (const chunk of await admin.exportStream()) chunks.push(chunk);
+    for await (const chunk of await caller.group("own", 60_000).$admin.exportStream()) chunks.push(chunk);
     return concatenate(chunks);
   });
+  // It may fail before the episode awaits it.
+  exporting.catch(() => undefined);
+  return exporting;
+}
+
+function exportFile(oracle: Oracle): Promise<Uint8Array> {
+  return oracle.scene.finish(beginExport(oracle));
 }
 
 /** Exports the group, and then changes it. */
@@ -110,18 +117,17 @@ export const episodes = {
     await write(oracle);
   },
 
-  "an attempt that arrives long after its call": async (oracle) => {
+  "a lost response, and retries that arrive after their call": async (oracle) => {
     const { scene } = oracle;
     let attempts = 0;
-    scene.network.rules.add(({ what, way }) =>
-      what.startsWith("/propose") && way === "request" && attempts++ === 0
-        ? { kind: "arrives", afterMs: 20_000, givenUpAfterMs: 50 }
-        : null,
-    );
-    await oracle.send(undefined, { timeoutMs: 3000 });
-    await scene.pass(5000);
-    // A leader remembers the attempts that it has taken, but only in memory.
-    oracle.deploy(oracle.version);
+    scene.network.rules.add(({ what, way }) => {
+      if (!what.startsWith("/propose")) return null;
+      if (way === "answer") return lost;
+      return attempts++ === 0 ? null : { kind: "arrives", afterMs: 6000, givenUpAfterMs: 500 };
+    });
+    await oracle.send(oracle.command(plain), { timeoutMs: 2000 });
+    scene.heal();
+    await scene.pass(1000);
     await write(oracle);
   },
 
@@ -150,19 +156,37 @@ export const episodes = {
 
   "an export while the leader crashes": async (oracle) => {
     const { scene, random } = oracle;
-    // The result of this command can be predicted, so its caller has it before the leader has stored its effect.
-    await oracle.send(oracle.command(plain));
-    const [crashAt, { length }] = [random.pick(["/status", "/export-state"]), oracle.history];
-    let isOver = false;
-    scene.network.rules.add(({ what, way, to }) => {
-      if (isOver || what !== crashAt || way !== "request" || to !== `own/${oracle.leader}`) return null;
-      isOver = true;
-      scene.timeline.after(0, scene.timeline.self, () => scene.object(to).crash());
-      return null;
-    });
-    const file = await exportFile(oracle);
+    // The results of these commands can be predicted, so their callers have them before the leader stores their effects.
+    for (const _ of [1, 2, 3]) await oracle.send(oracle.command(plain));
+    const [exporting, { length }] = [beginExport(oracle), oracle.history];
+    await scene.pass(random.between(0, 200));
+    scene.node(oracle.leader).crash();
+    const file = await scene.finish(exporting).catch(() => exportFile(oracle));
     await oracle.check();
-    await restore(oracle, { file, history: oracle.history.slice(0, length + 1) });
+    await restore(oracle, { file, history: oracle.history.slice(0, length + 3) });
+  },
+
+  "an export whose node begins again as an empty learner": async (oracle) => {
+    const { scene, history } = oracle;
+    let asked: string | undefined;
+    scene.network.rules.add(({ what, to }) => {
+      if (what !== "/export-state" || asked !== undefined) return null;
+      asked = to;
+      return { kind: "arrives", afterMs: 15_000 };
+    });
+    const exporting = beginExport(oracle);
+    await scene.timeline.run(scene.nowMs + 10_000, () => asked !== undefined);
+    const isAsked = ({ id }: ObjectNode): boolean => `own/${id}` === asked;
+    const { id } = oracle.members.find(isAsked)!;
+    await setNodes(oracle, [
+      ...oracle.members.filter((one) => !isAsked(one) && one.role !== "learner"),
+      newNode(oracle),
+    ]);
+    scene.network.rules.add(({ what, to }) => (to === asked && ["/raft", "/snapshot"].includes(what) ? lost : null));
+    await setNodes(oracle, [...oracle.members, { id, role: "learner" }]);
+    await scene.pass(15_000);
+    scene.heal();
+    await restore(oracle, { file: await scene.finish(exporting), history });
   },
 
   "a restore of a group with a learner": async (oracle) => {
