@@ -12,7 +12,6 @@
 import type { AppendedRows } from "../../../sql/insert-rows.ts";
 import type { SqlRow } from "../../../state-machine.ts";
 import type { LeaseId } from "../../model.ts";
-import { ContentCache, type ContentRow } from "./content-cache.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "../../key-text.ts";
 import { type DeletionBlock, deletedState, isDisjoint, type PendingDeletions } from "./pending-deletions.ts";
@@ -29,6 +28,17 @@ export interface HistoryRow extends Content {
   readonly lease: LeaseId;
   readonly key: Uint8Array;
 }
+
+/**
+ * The content of a row. It is a type alias, because under plain `strict` an interface with an optional column can't
+ * extend `SqlRow`.
+ */
+export type ContentRow = {
+  position: number;
+  content_type: string;
+  metadata: string;
+  value?: ArrayBuffer;
+};
 
 /** The position, revision and time of a row. */
 export interface PositionRow extends SqlRow {
@@ -109,7 +119,6 @@ export const minRowBytes = rowFrameBytes + 1;
 export class History {
   private readonly sql: AppendedRows;
   private readonly pending: PendingDeletions;
-  readonly cache = new ContentCache();
 
   constructor(sql: AppendedRows, pending: PendingDeletions) {
     this.sql = sql;
@@ -138,11 +147,7 @@ export class History {
     const columns = withValues ? "position, content_type, metadata, value" : "position, content_type, metadata";
     const [only] = positions;
     if (positions.length === 1 && only !== undefined) {
-      const known = this.cache.get(only);
-      if (known !== undefined) return [known];
-      const rows = this.sql.exec<ContentRow>(`SELECT ${columns} FROM kv_revisions WHERE position = ?`, only).toArray();
-      for (const row of rows) this.cache.add(row);
-      return rows;
+      return this.sql.exec<ContentRow>(`SELECT ${columns} FROM kv_revisions WHERE position = ?`, only).toArray();
     }
     const statement = `SELECT ${columns} FROM kv_revisions WHERE position IN (SELECT value FROM json_each(?))`;
     return this.sql.exec<ContentRow>(statement, JSON.stringify(positions)).toArray();
@@ -268,7 +273,6 @@ export class History {
   }
 
   delete(positions: readonly number[]): number {
-    for (const position of positions) this.cache.delete(position);
     const selected = JSON.stringify(positions);
     const selection = "FROM kv_revisions WHERE position IN (SELECT value FROM json_each(?))";
     const [size] = this.sql

@@ -8,8 +8,7 @@
 
 import type { Item } from "../../model.ts";
 import type { Authors } from "./authors.ts";
-import type { ContentRow } from "./content-cache.ts";
-import type { History } from "./history.ts";
+import type { ContentRow, History } from "./history.ts";
 import { bytesFromLatin1 } from "../../key-text.ts";
 import { type Content, type KeyState, noContent } from "./key-state.ts";
 import type { AnswerBudget } from "../sizes.ts";

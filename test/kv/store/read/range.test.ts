@@ -180,12 +180,6 @@ describe("a list", () => {
   });
 });
 
-function keysAndValues(answer: QueryAnswer): string[] {
-  if (answer.status !== "range") return [answer.status];
-  return answer.range.items.map(({ key, value }) => `${text(key)}=${text(value)}`);
-}
-
-/** How many rows the database returns for a query. */
 function rowsReadBy(store: TestStore, query: Query): number {
   let rows = 0;
   const { exec } = store.sql;
@@ -202,28 +196,6 @@ function rowsReadBy(store: TestStore, query: Query): number {
   store.sql.exec = exec;
   return rows;
 }
-
-describe("a value that was read lately", () => {
-  test("is read from memory until it changes", () => {
-    const store = filled();
-    const valueOfA = (): string[] => keysAndValues(store.query(range("a")));
-    expect(valueOfA()).toEqual(["a=7"]);
-    expect(rowsReadBy(store, range("a"))).toBe(0);
-    store.run(txn([put("a", "8")]));
-    expect(valueOfA()).toEqual(["a=8"]);
-    expect(keysAndValues(store.query(range("a", null, { revision: 4 })))).toEqual(["a=9"]);
-  });
-
-  test("leaves memory when others need its place, and is never a large one", () => {
-    const store = new TestStore();
-    const value = new Uint8Array(4096);
-    const keys = Array.from({ length: 200 }, (_, key) => `k${key}`);
-    for (const key of keys) store.run(txn([put(key, "", { value })]));
-    store.run(txn([put("large", "", { value: new Uint8Array(4097) })]));
-    for (const key of [...keys, "large"]) store.query(range(key));
-    expect(["k0", "k199", "large"].map((key) => rowsReadBy(store, range(key)))).toEqual([1, 0, 1]);
-  });
-});
 
 describe("a past revision", () => {
   test("of a frequently written key takes few steps to find", () => {
