@@ -27,7 +27,6 @@ const loads = {
   "PUT, 1 connection": { connections: 1, request: rest.put(100, keys) },
   "PUT, 128 connections": { connections: 128, request: rest.put(100, keys) },
   "batches of 100 puts, 4 connections": { connections: 4, request: batch(100, 100, 100 * keys) },
-  "GET, 1 connection": { connections: 1, request: rest.get(keys) },
   "GET, 128 connections": { connections: 128, request: rest.get(keys) },
 } as const;
 
@@ -60,16 +59,6 @@ export const mechanisms: readonly Mechanism[] = [
     name: "lagging index",
     removal: [/maxRecentKeys: 4096/, "maxRecentKeys: 0"],
     loads: ["PUT, 128 connections", "batches of 100 puts, 4 connections"],
-  },
-  {
-    name: "value cache",
-    removal: [/row\d*\.value\.byteLength > maxValueBytes\d*/, "true"],
-    loads: ["GET, 1 connection", "GET, 128 connections"],
-  },
-  {
-    name: "short bodies",
-    removal: [/function isShort\d*\(body\d*\) \{/, "$& return false;"],
-    loads: ["PUT, 1 connection", "GET, 1 connection"],
   },
   {
     name: "pause of watches",

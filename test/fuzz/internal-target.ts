@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { maxBatchCommands } from "../../src/protocol/batch.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
-import { readBody, requestParts } from "../../src/protocol/short-body.ts";
+import { encodeBase64 } from "../../src/bytes/base64.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeResult } from "../../src/kv/result-codec.ts";
@@ -124,7 +124,10 @@ class InternalSession implements FuzzSession<Input> {
     const node = path === internalPath.join ? newcomer : to === "leader" ? this.group.leader : to;
     const leaving = new AbortController();
     try {
-      const parts = requestParts(Uint8Array.from(body), isInHeader);
+      const bytes = Uint8Array.from(body);
+      const parts = isInHeader
+        ? { method: "GET", body: null, headers: { [internalHeader.shortBody]: encodeBase64(bytes) } }
+        : { method: "POST", body: bytes, headers: {} };
       const named = {
         [internalHeader.group]: "default",
         [internalHeader.node]: node,
@@ -169,7 +172,7 @@ class InternalSession implements FuzzSession<Input> {
       await response.body?.cancel();
       return "accepted";
     }
-    const answer = await readBody(response);
+    const answer = new Uint8Array(await response.arrayBuffer());
     if (path !== internalPath.propose) return "accepted";
     const result = decodeResult(answer);
     if (result === undefined) throw new Error("an invalid result");

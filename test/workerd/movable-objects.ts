@@ -2,7 +2,6 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { movable, replicas, replicate, Replicated } from "../../src/index.ts";
-import { readBody } from "../../src/protocol/short-body.ts";
 
 interface Conditions {
   vars?: object;
@@ -133,7 +132,7 @@ export class OldNotes extends movable(Notes, { to: "NOTES" }) {
     if (isDown === true) throw new Error("The region is down.");
     const getByName = (name: string): object => ({
       fetch: async (url: string, init: RequestInit) => {
-        const body = new TextDecoder().decode(await readBody(new Request(url, init)));
+        const body = await new Request(url, init).text();
         // A test can send it again later, when the signal of this object has ended.
         return await intercept?.(body, () => env.NOTES.getByName(name).fetch(url, { ...init, signal: null }), ctx);
       },

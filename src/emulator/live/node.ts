@@ -13,7 +13,6 @@ import { machinePaths } from "../../node/calls/client-calls.ts";
 import { runningNode } from "../../node/replicated-object.ts";
 import { decodeFrame } from "../../node/transport/frame.ts";
 import { internalHeader, internalOrigin, internalPath } from "../../protocol/calls.ts";
-import { readBody } from "../../protocol/short-body.ts";
 import type { Message } from "../../raft/message.ts";
 import { ClassObject } from "../../replicated/class-object.ts";
 import { meetMethod } from "../../replicated/codec/claim.ts";
@@ -105,13 +104,13 @@ function liveNetwork(namespace: Env["RAFT_NODE"], id: DurableObjectId, showLog: 
     const isLost = [from, to].some((object) => stage.faultOf(object) === "cut" || stage.isCutOff(object));
     const isShown = stage.isWatched && url.endsWith(internalPath.raft);
     if (isShown) showLog();
-    if (isShown) show(from, to, await readBody(new Request(url, init)), isLost || stage.faultOf(to) === "stopped");
+    if (isShown) show(from, to, await new Request(url, init).bytes(), isLost || stage.faultOf(to) === "stopped");
     if (isLost) return await lostCall(call);
     await delay(from, to);
     if (to === from && stage.isStopped(id)) return await lostCall(call);
     const response = await call.send();
     await delay(from, to);
-    if (isShown && response.ok) show(to, from, await readBody(response.clone()), false);
+    if (isShown && response.ok) show(to, from, await response.clone().bytes(), false);
     return response;
   });
 }

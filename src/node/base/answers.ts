@@ -18,7 +18,6 @@ import {
   refusalStatus,
 } from "../../protocol/calls.ts";
 import type { DeletedRefusal } from "../../protocol/membership.ts";
-import type { ResponseParts } from "../../protocol/short-body.ts";
 import { isolate } from "../../support/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
 import { maxUntakenMs } from "../../protocol/stream.ts";
@@ -142,7 +141,7 @@ const maxUnsentMs = 60_000;
  * shows when the caller has taken the bytes, and so when their memory is free. It needs no `GatedStreams`: its only
  * chunk is written before the response is returned, and the response waits for the output gate.
  */
-export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
+export function resultParts(bytes: Uint8Array, object: string): { body: BodyInit; headers: Record<string, string> } {
   if (bytes.length < largeAnswerBytes) return { body: bytes as Uint8Array<ArrayBuffer>, headers: {} };
   const { readable, writable } = new IdentityTransformStream();
   const writer = writable.getWriter();

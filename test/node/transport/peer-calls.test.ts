@@ -1,7 +1,6 @@
 /** Tests calls between nodes, and the result for each kind of failure. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { encodeBase64 } from "../../../src/bytes/base64.ts";
 import type { Env } from "../../../src/env.ts";
 import type { MemberSpecification } from "../../../src/protocol/calls.ts";
 import { encodeFrame, type Frame, FrameRefusedError } from "../../../src/node/transport/frame.ts";
@@ -98,7 +97,7 @@ describe("a call", () => {
     expect(name).toBe("g/n2");
     expect(url).toBe("https://node.internal/raft");
     expect(init.method).toBe("POST");
-    expect(init.headers).toEqual({ "x-raft-group": "g", "x-raft-node": "n2", "x-raft-secret": "" });
+    expect(init.headers).toEqual({ "x-raft-group": "g", "x-raft-node": "n2" });
     expect(callsOf(nodeOf("n2")).read(init.body as Uint8Array)).toEqual({
       groupId: "f00d",
       from: "n1",
@@ -108,20 +107,6 @@ describe("a call", () => {
       toStorageId: "",
       messages: [beat, beat],
     });
-  });
-
-  test("has its frame in a header as long as the peer's responses do", async () => {
-    const calls = callsOf(nodeOf("n1"));
-    const inHeader = (): Response =>
-      new Response(null, { headers: { "x-raft-node": "n2", "x-raft-secret": encodeBase64(replies()) } });
-    const answers = [inHeader, inHeader, () => fromNode("{}", 421), inHeader];
-    for (const next of answers) {
-      answer = next;
-      await calls.call("n2", [beat]);
-    }
-    expect(requests.map(({ init }) => init.method)).toEqual(["POST", "GET", "GET", "POST"]);
-    expect(requests[1]?.init.body).toBeNull();
-    expect(await calls.call("n2", [beat])).toEqual({ result: "ok", messages: [beaten] });
   });
 
   test("hazard-49 has a stub of its own, so that one failure is not the last", async () => {
