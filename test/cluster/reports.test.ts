@@ -1,6 +1,7 @@
 /** Tests the reports on the cluster: its nodes, its health and its metrics. */
 
 import { describe, expect, test } from "vitest";
+import { packageVersion } from "../../src/protocol/version.ts";
 import { failure, TestClient } from "../api/client.ts";
 import { FakeNamespace, regionOf } from "./fake-namespace.ts";
 import { faults } from "./faults.ts";
@@ -25,7 +26,9 @@ describe("the cluster report", () => {
       member: "voter",
       location_hint: regionOf(id),
       ...known,
-      median_round_trip_ms: null,
+      version: packageVersion,
+      store: { bytes: 4096, limit: 10_000_000_000, full: false, full_in_ms: null },
+      median_round_trip_ms: id === "n1" ? null : 1,
     });
     expect(await response.json()).toEqual({
       group: "default",
@@ -42,7 +45,7 @@ describe("the cluster report", () => {
         findings: [],
       },
       backup: null,
-      cost: null,
+      cost: expect.objectContaining({ nodes: 3 }) as unknown,
       nodes: [
         { ...node("n1"), role: "leader", log, lag: 0, last_contact_ms: null, round_trip_ms: null },
         { ...node("n2"), role: "follower", log, lag: 0, last_contact_ms: 12, round_trip_ms: 2 },

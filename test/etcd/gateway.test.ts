@@ -265,6 +265,7 @@ describe("maintenance", () => {
       "raftTerm",
       "raftAppliedIndex",
       "dbSizeInUse",
+      "dbSizeQuota",
     ]);
     expect(body).toMatchObject({ version: "3.5.30", raftTerm: "1", leader: (await app.header("kv/txn"))["member_id"] });
   });

@@ -21,6 +21,7 @@ beforeEach(() => {
     log,
     options: { maxUncommittedBytes: 10_000_000 },
     leadership: { acceptsProposals: true },
+    clusterTime: { read: (nowMs: number) => nowMs, timerMs: Number.POSITIVE_INFINITY },
     get term() {
       return raft.term;
     },

@@ -18,7 +18,8 @@ beforeEach(() => {
     return { accepted: true, index: (log.lastIndex += 1), term: 1 };
   };
   const [options, leadership] = [{ maxUncommittedBytes: 10 }, { acceptsProposals: true }];
-  raft = { log, term: 1, role: "leader", options, leadership, propose } as unknown as Raft;
+  const clusterTime = { read: (nowMs: number) => nowMs, timerMs: Number.POSITIVE_INFINITY };
+  raft = { log, term: 1, role: "leader", options, leadership, clusterTime, propose } as unknown as Raft;
   driver = new FakeDriver(raft, {});
   driver.takesTurns = true;
 });
