@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { KeyValueNode } from "../../../src/kv-node.ts";
-import { internalHeader } from "../../../src/protocol/calls.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { begin, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
@@ -20,7 +19,7 @@ test("no call is misread while each node changes to today's code and back, below
     class extends Base {
       override async fetch(request: Request): Promise<Response> {
         const response = await super.fetch(request);
-        forms.add(`${name} takes ${request.headers.get(internalHeader.shortBody) ? "a header" : "a body"}`);
+        forms.add(`${name} takes ${request.method === "GET" ? "a header" : "a body"}`);
         if (!response.ok) refusals.push(await response.clone().text());
         return response;
       }
