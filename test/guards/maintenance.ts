@@ -10,7 +10,7 @@ const [held, code, notices] = [
 ];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "alarms run": [held, "isClosed?.() !== true", "true", file, "runs a timer"],
+  "alarms run": [held, "isClosed?.() === true", "false", file, "runs a timer"],
   "idle group never wakes": [held, "dueMs === Infinity", "true", file, "runs a timer"],
   "held effect is abandoned": [held, "this.parts.effects.hold(clock);", "", file, "effects wait"],
   "node of a class stays open": [

@@ -142,14 +142,14 @@ test("a node with wrong code for a migration gets the tables of a leader with me
 });
 
 test("a leader that was replaced during a long migration need not make it again", () => {
-  const notes = new Notes();
-  const node = deployed(new ClassNode(new Notes()), notes);
+  const [notes, old] = [new Notes(), new ClassNode(new Notes())];
+  const node = deployed(followerOf(old), notes);
   const prepare = (): unknown =>
     node.machine.prepare([node.machine.timerCommand()], { index: 9, timeMs: 0, most: 1, rules: 7 });
   expect(prepare()).toEqual(prepare());
   expect(notes.migrations).toBe(1);
   // Another leader has taken a call in between, whose row the migration could change.
-  node.apply(write("count"), { rules: 1 });
+  old.apply(write("count"), {}, [node]);
   prepare();
   expect(notes.migrations).toBe(2);
 });

@@ -4,6 +4,7 @@ import { newHttpBatchRpcSession } from "capnweb";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
+import { erasingStep } from "../../support/erasing-step.ts";
 import { libraryMethods } from "../../support/library-methods.ts";
 import { steady } from "../../support/steady-timing.ts";
 
@@ -21,15 +22,12 @@ const miniflare = await startWorkers([
 afterAll(() => miniflare.dispose());
 const url = await miniflare.unsafeGetDirectURL("tallies");
 
-/** With it, `#import` would delete all stored values. */
-const argument = { copy: 1, table: "replicated_values", rows: [], columns: ["key", "value"], key: ["key"] };
-
 async function call(binding: string, way: string, method: string, name = way.replaceAll(/\W/g, "")): Promise<unknown> {
   if (way === "Cap'n Web") {
     const session: object = newHttpBatchRpcSession(new URL(`/${binding}/${name}`, url).href);
-    return await (Reflect.get(session, method) as (given: unknown) => Promise<unknown>)(argument).catch(String);
+    return await (Reflect.get(session, method) as (given: unknown) => Promise<unknown>)(erasingStep).catch(String);
   }
-  const body = JSON.stringify({ binding, name, way, method, argument });
+  const body = JSON.stringify({ binding, name, way, method });
   return await (await fetch(url, { method: "POST", body })).json();
 }
 

@@ -239,7 +239,7 @@ test("while old and new code run side by side, all nodes have what the leader's 
 test("each command of a batch meets the effects of those before it", () => {
   const [one, other] = [new Node(), new Node()];
   const commands = [write("add", "a", 2), write("add", "a", -5), write("add", "a", 1)];
-  const prepared = one.machine.prepare([...commands, ...commands], { index: 1, timeMs: 0, most: 100, rules: 1 });
+  const prepared = one.machine.prepare([...commands, ...commands], { index: 1, timeMs: 0, most: 100, rules: 6 });
   expect(one.state).toEqual(other.state);
   for (const node of [one, other]) {
     const results = node.machine.apply(
@@ -268,7 +268,7 @@ test("a call can change more than one entry of the log holds, and takes effect w
     }
   }
   const [one, other] = [new ClassNode(new Images()), new ClassNode(new Images())];
-  const [lost = []] = one.machine.prepare([write("fill", 4)], { index: 1, timeMs: 0, most: 100, rules: 1 });
+  const [lost = []] = one.machine.prepare([write("fill", 4)], { index: 1, timeMs: 0, most: 100, rules: 6 });
   expect(lost.length).toBe(3);
   // The leader is lost with the last entry.
   for (const node of [one, other]) {

@@ -47,7 +47,7 @@ test("a message that was sent before a forced recovery, and stored after it, fol
   }
   const { machine } = new ClassNode(new Room());
   const say = (text: string, index: number): readonly Uint8Array[] =>
-    machine.prepare([write("say", text)], { index, timeMs: 0, most: 1, rules: 1 }).flat();
+    machine.prepare([write("say", text)], { index, timeMs: 0, most: 1, rules: 6 }).flat();
   const apply = (entries: readonly Uint8Array[], index: number): unknown =>
     machine.apply(entries.map((command) => ({ index, term: 1, timeMs: 0, command })));
   apply(say("old", 1), 1);

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
+import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
 import { Random } from "../../sim/random.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
@@ -92,8 +93,8 @@ test.for(seeds)("deleteAll() leaves a wrapped class nothing, with schema %i", (s
 test.for(seeds)("a restore leaves a wrapped class only the tables of the export, with schema %i", (seed) => {
   const { nodes, call } = group(drawSchema(seed), true);
   const schema = [{ type: "table", name: "tasks", tbl_name: "tasks", sql: "CREATE TABLE tasks (text)" }];
-  const page = { copy: 1, step: 0, version: 1, table: "tasks", columns: ["rowid", "text"], key: ["rowid"], schema };
-  call(importMethod, { ...page, after: null, upTo: null, rows: [] });
+  const page = pageOf({ name: "tasks", columns: ["rowid", "text"], key: ["rowid"] }, null, null, []);
+  call(importMethod, { ...page, copy: 1, step: 0, version: 1, schema });
   expect(nodes.map(definitionsOf)).toEqual([["tasks"], ["tasks"]]);
 });
 

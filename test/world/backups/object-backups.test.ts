@@ -7,6 +7,7 @@ import { replicate, runBackups } from "../../../src/index.ts";
 import { callLibrary } from "../../../src/replicated/caller/stub.ts";
 import { residenceMethod } from "../../../src/replicated/transfer/residence.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
+import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { Bucket, dayMs, PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";
 import { play } from "../world.ts";
@@ -146,7 +147,10 @@ describe.each([
         world.room("a", (room) => callLibrary(room, importMethod, [step]));
       const schema = [{ type: "table", name: "lines", tbl_name: "lines", sql: "CREATE TABLE lines (text)" }];
       const check = { source: "plain", tables: ["lines"], schema };
-      const page = { source: "plain", table: "lines", key: ["rowid"], columns: ["rowid", "text"], rows: [[1, "1"]] };
+      const page = {
+        source: "plain",
+        ...pageOf({ name: "lines", key: ["rowid"], columns: ["rowid", "text"] }, null, null, [[1, "1"]]),
+      };
       await send({ ...check, copy: 1, step: 0 });
       await send({ ...page, copy: 1, step: 1 });
       await world.sleep(dayMs);

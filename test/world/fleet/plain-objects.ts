@@ -24,6 +24,7 @@ export const PlainNamespace = class DurableObjectNamespace {
   }
 
   idFromString(text: string): DurableObjectId {
+    if (!/^[\da-f]{64}$/.test(text)) throw new TypeError("Invalid Durable Object ID: must be 64 hex digits");
     return giveText({} as DurableObjectId, () => text);
   }
 

@@ -2,6 +2,7 @@
 
 import { type ReplicaOptions, replicas, replicate } from "../../../../src/index.ts";
 import { internalPath, objectName } from "../../../../src/protocol/calls.ts";
+import { erasingStep } from "../../../support/erasing-step.ts";
 import { raceTables } from "./racer.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";
 import { type Exchange, nodes } from "./story.ts";
@@ -125,13 +126,11 @@ async function lostResponse(subject: Subject, length: number, others: number): P
   return (await stub.nextPage(0)).page - before - made - 1;
 }
 
-/** The argument would make `#import` delete all stored values. */
 async function callByName(subject: Subject, names: readonly string[], options: ReplicaOptions): Promise<string[]> {
-  const page = { copy: 1, table: "replicated_values", rows: [], columns: ["key", "value"], key: ["key"] };
   const outcomes: string[] = [];
   for (const name of names) {
     const method = Reflect.get(subject.open(options), name) as (argument: unknown) => Promise<unknown>;
-    const outcome = await method(page).then(() => "returned", String);
+    const outcome = await method(erasingStep).then(() => "returned", String);
     outcomes.push(`${name}: ${/no method|does not implement/.test(outcome) ? "missing" : outcome}`);
   }
   return outcomes;

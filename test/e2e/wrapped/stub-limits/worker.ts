@@ -7,6 +7,7 @@ import { newHttpBatchRpcResponse, RpcStub as WebStub } from "capnweb";
 import { DurableObject, RpcStub, RpcTarget } from "cloudflare:workers";
 import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../src/index.ts";
 import type { Loose } from "../twins/desk.ts";
+import { erasingStep } from "../../../support/erasing-step.ts";
 
 class Session extends RpcTarget {
   private readonly tally: Tally;
@@ -104,7 +105,6 @@ interface Order {
   readonly name: string;
   readonly way: string;
   readonly method: string;
-  readonly argument: unknown;
 }
 
 const stubOf = (env: Loose, { binding, name }: Pick<Order, "binding" | "name">, options: object = {}): Loose =>
@@ -131,25 +131,25 @@ const openCalls: Record<string, (stub: Loose, canceled: () => void) => Promise<u
 };
 
 const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
-  stub: (env, order) => stubOf(env, order)[order.method](order.argument),
-  stale: (env, order) => stubOf(env, order, { consistency: "stale" })[order.method](order.argument),
-  duplicate: (env, order) => stubOf(env, order).dup()[order.method](order.argument),
-  "another object": (env, order) => env.plain.getByName("a").relay(stubOf(env, order), order.method, order.argument),
-  async effect(env, { binding, name, method, argument }) {
+  stub: (env, order) => stubOf(env, order)[order.method](erasingStep),
+  stale: (env, order) => stubOf(env, order, { consistency: "stale" })[order.method](erasingStep),
+  duplicate: (env, order) => stubOf(env, order).dup()[order.method](erasingStep),
+  "another object": (env, order) => env.plain.getByName("a").relay(stubOf(env, order), order.method, erasingStep),
+  async effect(env, { binding, name, method }) {
     const sender = stubOf(env, { binding: "own", name: `sender for ${name}` });
-    const id = await sender.order(binding, name, method, argument);
+    const id = await sender.order(binding, name, method, erasingStep);
     for (; ; await scheduler.wait(10)) {
       const outcome = await sender.outcome(id);
       if (outcome !== undefined) return outcome;
     }
   },
   // While objects move back, the stub passes the call to the plain one.
-  unmoved: (env, { name, method, argument }) =>
+  unmoved: (env, { name, method }) =>
     (
       replicas(env.moved, { ...env, RAFT_MOVE_BACK: ["moved"] })
         .movingFrom(env.movable)
         .getByName(name) as Loose
-    )[method](argument),
+    )[method](erasingStep),
   async open(env, order) {
     await stubOf(env, order).add();
     const [stub, canceled] = [stubOf(env, order, { timeoutMs }), Promise.withResolvers<void>()];
