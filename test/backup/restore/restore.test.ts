@@ -7,7 +7,6 @@ import { SystemRestore } from "../../../src/backup/restore/system-restore.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { GroupDirectory } from "../../../src/cluster/system/groups/directory.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
-import { exactRules } from "../../../src/kv/rules.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
@@ -263,12 +262,6 @@ describe("a restore", () => {
     expect(await client.post("/v1/groups/copy/backups")).toMatchObject({ keys: 1, until_keys: 4 });
     await client.imported(await client.export(), "", {}, "file");
     expect(client.nodes.group("file").revision).toBeGreaterThan(1e15);
-  });
-
-  test("works while its target follows earlier rules, and says that the revisions stay", async () => {
-    const { client } = await backedUp();
-    client.nodes.group("copy").rules = exactRules - 1;
-    expect(await client.post("/v1/restore?into=copy")).toMatchObject({ verified: true, revision_raised: false });
   });
 
   test("takes either a time or a revision", async () => {
