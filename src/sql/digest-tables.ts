@@ -11,7 +11,7 @@ import type { DigestPart, Sql, SqlRow } from "../state-machine.ts";
 import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
 import { RowHash } from "./row-hash.ts";
-import { quoted } from "./table-shape.ts";
+import { quoted, readSchema, readShape } from "./table-shape.ts";
 
 /**
  * Lets a state machine add further values to the hash that belong to these rows, such as their entries in its own
@@ -57,14 +57,14 @@ const maxKeyLength = 128;
 const selectColumns = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
 
 /**
- * Implements `StateMachine.digest` for tables whose rows are equal on all nodes. Its version follows from their columns, so
- * nodes are not compared while a deploy changes those.
+ * Returns the digest of a part of these tables, for a `StateMachine.digest` that adds something to it. Its version follows from
+ * their columns, so nodes are not compared while a deploy changes those.
  */
 export function digestTables(sql: Sql, tables: readonly string[], from: string, work: number): DigestPart {
-  return digestRows(sql, tables, from, work, () => {});
+  return digestShapes(sql, readAllShapes(sql, tables), from, work);
 }
 
-/** Like `digestTables`, but `addRelated` can add further values to the hash. */
+/** Like `digestTables` for tables with primary keys, but `addRelated` can add further values to the hash. */
 export function digestRows(
   sql: Sql,
   tables: readonly string[],
@@ -113,10 +113,18 @@ export function versionOf(shapes: readonly Shape[]): string {
   return version.value;
 }
 
-/**
- * Returns the shapes of these tables, sorted by name. A table without a primary key has no order that all nodes share,
- * and is left out.
- */
+/** Returns the shapes of these tables, sorted by name. A table without a primary key is ordered by its rowid. */
+export function readAllShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
+  return tables.toSorted().flatMap((table) => {
+    const [keyed] = readShapes(sql, [table]);
+    if (keyed !== undefined) return keyed;
+    if (readSchema(sql, table).length === 0) return [];
+    const { key, columns } = readShape(sql, table);
+    return { table, key, columns: [...key, ...columns.slice(1).toSorted()].slice(0, maxColumns) };
+  });
+}
+
+/** Like `readAllShapes`, but leaves out the tables without a primary key. */
 export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[] {
   const shapes = tables.toSorted().map((table) => {
     const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();

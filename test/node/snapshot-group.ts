@@ -4,7 +4,7 @@ import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { PageAnswer, SnapshotPage } from "../../src/node/transport/snapshot-page.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
-import type { Comparison } from "../../src/node/divergence/check-rounds.ts";
+import type { Comparison } from "../../src/node/divergence/note.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";

@@ -101,6 +101,8 @@ const statusOf = {
   internal: 500,
   /** The state machine threw an error while it answered the read. */
   read_failed: 500,
+  /** The nodes of your own state machine have different data, and no majority settles it. Call `$admin.chooseNode()`. */
+  data_disputed: 503,
   /** Nodes respond, but none knows a leader. */
   no_leader: 503,
   /** The request was not served in time. The message has the reason. */

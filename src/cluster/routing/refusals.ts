@@ -89,6 +89,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   other_machine: passedOn("misconfigured"),
   store_full: passedOn("store_full"),
   read_failed: { failure, final: failedRead },
+  data_disputed: passedOn("data_disputed"),
   future_index: passedOn("future_index"),
   quota_exceeded: passedOn("quota_exceeded"),
 };

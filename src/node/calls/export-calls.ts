@@ -137,6 +137,8 @@ export class ExportCalls {
     // Committed commands that are not applied yet may create a table, so they are applied before the tables are
     // checked.
     driver.current(nowMs);
+    const disputed = node.requests.disputeRefusal();
+    if (disputed !== null) return refuse(disputed, node.answeredBy());
     const unfit = store.refusal();
     if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());
     const isSound = driver.isActive && driver.readRefusal === null;

@@ -18,16 +18,25 @@ export interface Digest {
   readonly value: string;
 }
 
+/** The arguments of `StateMachine.digest`. */
+export interface Part {
+  readonly from: string;
+  readonly work: number;
+}
+
+/** A part on which these nodes of a user's state machine differ after this entry, without a majority that settles it. */
+export interface Dispute extends Part {
+  readonly entry: number;
+  readonly nodes: readonly string[];
+}
+
 /** The leader's request for the digest of one part of the state. */
-export interface Check {
+export interface Check extends Part {
   /** Counts the checks of the leader of this term. */
   readonly id: number;
   readonly term: number;
   /** The digest must describe the state after the entry with this index. */
   readonly index: number;
-  /** The arguments of `StateMachine.digest`. */
-  readonly from: string;
-  readonly work: number;
   /** The check before this one, if a majority of the voters has agreed in it. */
   readonly agreed?: Digest & { readonly id: number };
 }
@@ -43,6 +52,17 @@ export interface Report extends Digest {
   readonly unchecked?: string;
   /** See `StateMachine.mayDiffer`. */
   readonly mayDiffer?: true;
+  /** See `StateComparison.isPartial`. */
+  readonly isPartial?: true;
+}
+
+/** How a check has ended. */
+export interface Comparison {
+  readonly check: Check;
+  /** The digest of a majority of the voters. Null if there is none. */
+  readonly agreed: Digest | null;
+  /** The nodes with another digest than the majority's. Without a majority, all nodes with a digest if any two differ. */
+  readonly different: readonly string[];
 }
 
 /** Entries that an operator has told the nodes not to apply. */
@@ -56,6 +76,8 @@ export interface Note {
   readonly report?: Report;
   /** Whether the sender waits for a snapshot, because its state differs from the majority's or is deleted. */
   readonly isDivergent?: boolean;
+  /** The dispute for which the sender refuses its callers. */
+  readonly dispute?: Dispute;
   readonly skips?: readonly Skip[];
   /** `RaftLog.committedRules`, for a peer whose log a snapshot is going to replace. */
   readonly rules?: number;
@@ -73,11 +95,12 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, skips, rules } = fieldsIn(parseJson(encodeText(text)));
+  const { check, report, isDivergent, dispute, skips, rules } = fieldsIn(parseJson(encodeText(text)));
   return {
     ...(isCheck(check) && { check }),
     ...(isReport(report) && { report }),
     ...(isDivergent === true && { isDivergent }),
+    ...(isDispute(dispute) && { dispute }),
     ...(Array.isArray(skips) && { skips: skips.filter(isSkip) }),
     ...(isCount(rules) && { rules }),
   };
@@ -92,6 +115,12 @@ function isCheck(value: unknown): value is Check {
   const { id, term, index, from, work, agreed } = fieldsIn(value);
   const isAgreement = agreed === undefined || isNumberedDigest(agreed);
   return [id, term, index, work].every(isCount) && typeof from === "string" && isAgreement;
+}
+
+function isDispute(value: unknown): value is Dispute {
+  const { from, work, entry, nodes } = fieldsIn(value);
+  const areIds = Array.isArray(nodes) && nodes.every((node) => typeof node === "string");
+  return typeof from === "string" && isCount(work) && isCount(entry) && areIds;
 }
 
 function isReport(report: unknown): report is Report {

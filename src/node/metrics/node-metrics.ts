@@ -14,7 +14,7 @@ import type { Raft } from "../../raft/raft.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { messageOf } from "../base/refusals.ts";
 import type { RoleChange, TransferCause } from "../base/role-change.ts";
-import type { Comparison } from "../divergence/check-rounds.ts";
+import type { Comparison } from "../divergence/note.ts";
 import type { ReplicaObserver } from "../divergence/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 import type { CallFailure } from "../transport/transport.ts";

@@ -6,15 +6,21 @@
  * record lets a pass continue after a restart, and keeps a node with a wrong state out of service.
  */
 
-import type { Skip } from "../divergence/note.ts";
+import type { Dispute, Skip } from "../divergence/note.ts";
 
 export interface ReplicaRecord {
   /** The part that the next check compares, unless a node's first pass needs another one. */
   readonly next: string;
   /** Where the first pass over this state continues. Null when all of it was compared once. */
   readonly unchecked: string | null;
+  /** For a user's state machine: the entry of the last check. */
+  readonly checkedIndex?: number;
+  /** For a user's state machine: why this node refuses its callers. */
+  readonly dispute?: Dispute | undefined;
   /** The last time that this state differed from the majority's: after which entry, and whether it was replaced since. */
   readonly divergence: { readonly index: number; readonly isRebuilt: boolean } | null;
+  /** The node that an operator has chosen to rebuild this one. */
+  readonly source?: string | undefined;
   /** Whether the state was deleted to free space for the snapshot that is to replace it. */
   readonly isEmptied?: boolean;
   /** Whether the state is from a snapshot that no release up to 0.2.0 can have sent. Only kept for `StateMachine.mayDiffer`. */

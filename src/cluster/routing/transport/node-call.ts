@@ -21,6 +21,7 @@ import {
   refusalStatus,
   unlistedMessage,
 } from "../../../protocol/calls.ts";
+import type { disputePath } from "../../../protocol/disputes.ts";
 import type { transferPath } from "../../../protocol/machine-exports.ts";
 import { parseJson } from "../../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
@@ -114,7 +115,8 @@ export interface NodeCall {
   readonly path:
     | (typeof internalPath)[keyof typeof internalPath]
     | typeof memberRecord.path
-    | (typeof transferPath)[keyof typeof transferPath];
+    | (typeof transferPath)[keyof typeof transferPath]
+    | (typeof disputePath)[keyof typeof disputePath];
   readonly body: Uint8Array | null;
   /** See `internalHeader.machine`. */
   readonly machine?: LibraryMachine | undefined;
