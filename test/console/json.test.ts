@@ -11,7 +11,7 @@ import {
 import { diffLines, foldLines, indentJson } from "../../src/console/data/values.ts";
 
 test.each(['{\n"a": 1,\n}', '{"a" 1}', "{}\n{}", ""])("the mistake in %j has the parser's message", (text) => {
-  expect(() => JSON.parse(text)).toThrow(new SyntaxError(findJsonSyntaxError(text) ?? "none"));
+  expect(() => JSON.parse(text) as unknown).toThrow(new SyntaxError(findJsonSyntaxError(text) ?? "none"));
 });
 
 test("valid JSON has no mistake", () => {

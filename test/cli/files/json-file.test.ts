@@ -303,6 +303,6 @@ describe("null", () => {
 
 test("a very long value is read from JSON, and refused as too long in an .env file", () => {
   const value = "x".repeat(10_000_000);
-  expect(readRecords(Buffer.from(`{"a":"${value}"}`), "json", {})[0]?.value.length).toBe(value.length);
+  expect(readRecords(new TextEncoder().encode(`{"a":"${value}"}`), "json", {})[0]?.value.length).toBe(value.length);
   expect(refusal(`A="${value}"`, "env")).toContain("too long");
 });
