@@ -145,12 +145,13 @@ test("the runtime survives leaders that are stopped while they take messages", a
 });
 
 test("partyserver keeps the state of its connections, and its rows through a lost leader", async () => {
-  for (const line of [1, 2]) {
-    const [one, two] = await enterThree("parties/party/hall");
-    one.send("hello");
-    await two.expectNext(`hall ${line} C1 hello`);
-    if (line === 2) return;
-    await cluster.stopLeader({ binding: "PARTY", group: "hall" });
-    await two.expectNext("closed 1012");
-  }
+  const room = "parties/party/hall";
+  const [one, two] = await enterThree(room);
+  one.send("before");
+  await two.expectNext("hall 1 C1 before");
+  await cluster.stopLeader({ binding: "PARTY", group: "hall" });
+  await two.expectNext("closed 1012");
+  const [first, second] = await enterThree(room);
+  first.send("after");
+  await expect.poll(() => second.seen, patience).toEqual(["hall 2 C1 after"]);
 });
