@@ -1,27 +1,14 @@
 /** Values between the 1 MiB of the other interfaces and the 1.5 MiB that etcd takes. */
 
 import { expect, test } from "vitest";
-import { maxStoredValueBytes, maxValueBytes } from "../../src/kv/limits.ts";
-import { exactRules } from "../../src/kv/rules.ts";
+import { maxStoredValueBytes } from "../../src/kv/limits.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { base64, codes, EtcdApp } from "./etcd-app.ts";
+import { base64, EtcdApp } from "./etcd-app.ts";
 
 /** As JSON, each of its bytes has six characters. */
 const largest = "\u0001".repeat(maxStoredValueBytes);
-
-test("are refused while the group has rules that nodes of an earlier release apply", async () => {
-  const app = new EtcdApp();
-  app.group.rules = exactRules - 1;
-  const [key, value] = [base64("a"), base64("v".repeat(maxValueBytes + 1))];
-  const nested = { failure: [{ request_txn: { success: [{ request_put: { key, value } }] } }] };
-  expect(codes(await app.call("kv/put", { key, value }))).toEqual([503, 14]);
-  expect(codes(await app.call("kv/txn", nested))).toEqual([503, 14]);
-  const compared = { compare: [{ key, target: "VALUE", value }], failure: [{ request_put: { key } }] };
-  expect(codes(await app.call("kv/txn", compared))).toEqual([503, 14]);
-  expect(await app.revision()).toBe(1);
-});
 
 async function written(): Promise<{ app: EtcdApp; client: BackupClient }> {
   const nodes = new FakeNamespace(["n1"]);

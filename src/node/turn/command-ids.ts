@@ -9,6 +9,7 @@
 
 import { encodeBase64 } from "../../bytes/base64.ts";
 import { equalBytes } from "../../bytes/compare.ts";
+import { decodeHex } from "../../bytes/hex.ts";
 import { concatenate } from "../../bytes/records.ts";
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -31,9 +32,8 @@ const maxSearch = { entries: 8192, bytes: 4 * 1024 * 1024 } as const;
 
 /** @param request a random UUID */
 export function withId(command: Uint8Array, request: string): Uint8Array {
-  const digits = request.replaceAll("-", "");
-  const byteAt = (_: unknown, at: number): number => Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16);
-  return concatenate([command, Uint8Array.from({ length: commandIdBytes - mark.length }, byteAt), mark]);
+  const id = decodeHex(request.replaceAll("-", "")).subarray(0, commandIdBytes - mark.length);
+  return concatenate([command, id, mark]);
 }
 
 /**

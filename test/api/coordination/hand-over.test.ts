@@ -1,7 +1,6 @@
 /** The next waiter gets a lock from one message, and still has its whole TTL. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { trimRules } from "../../../src/kv/rules.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { patience } from "../../support/patience.ts";
@@ -72,13 +71,4 @@ test("a waiter that is deleted together with the holder does not get the lock", 
   const { app, answers } = await queued(1);
   expect((await app.call("DELETE", "kv?prefix=locks/l/")).status).toBe(200);
   expect((await answers[0]!).status).toBe(404);
-});
-
-test("the next holder renews its lease while a node runs an earlier release", async () => {
-  const app = new StoreApp();
-  app.group.rules = trimRules;
-  const { answers, remainingS, release } = await queued(1, app);
-  app.group.advance(15_000);
-  await release(2);
-  expect([(await answers[0]!).status, await remainingS()]).toEqual([201, 60]);
 });

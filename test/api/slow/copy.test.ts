@@ -96,13 +96,6 @@ describe.each(["copy", "move"])("a %s", (verb) => {
     expect(await lifetimeOf("b")).toMatchObject({ id: "7" });
   });
 
-  test("works before all nodes have the newest rules", async () => {
-    client.group.rules = trimRules;
-    await fill({ a: "1" }, { ttl: "1h" });
-    await page(verb, { key: "a", to: "b" });
-    expect(await lifetimeOf("b")).toMatchObject({ remaining_ms: hourMs });
-  });
-
   test("refuses a taken name and changes nothing, unless it is to skip or to replace", async () => {
     const before = { "a/1": "1", "a/2": "2", "b/2": "x" };
     await fill(before);

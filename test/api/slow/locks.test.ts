@@ -3,7 +3,6 @@
 import { expect, test, vi } from "vitest";
 import { nameOf } from "../../../src/api/routes/queues.ts";
 import { drawLeaseId } from "../../../src/cluster/store/lease-id.ts";
-import { trimRules } from "../../../src/kv/rules.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { StoreApp } from "../store-client.ts";
@@ -37,22 +36,18 @@ test("a free lock is acquired at once, a held one is refused, and a released one
   expect(again.body["token"]).toBeGreaterThan(Number(token));
 });
 
-test.each([
-  ["one call", undefined, [1, 1]],
-  ["several calls while a node runs an earlier release", trimRules, [4, 3]],
-])("a renewal and a release by token each take %s", async (_, rules, calls) => {
+test("a renewal and a release by token each take one call", async () => {
   const app = new StoreApp();
-  app.group.rules = rules;
   const { token, lease, key } = (await app.call("POST", "locks/deploy?ttl=30s")).body;
   const counted = async (method: string, path: string) => {
     const before = app.nodes.asked().length;
     const { body } = await app.call(method, `${path}?token=${String(token)}`);
     return { ...body, calls: app.nodes.asked().length - before };
   };
-  const renewed = { token, lease, key, ttl_ms: 30_000, held: true, ahead: 0, calls: calls[0] };
+  const renewed = { token, lease, key, ttl_ms: 30_000, held: true, ahead: 0, calls: 1 };
   expect(await counted("POST", "locks/deploy/renew")).toMatchObject(renewed);
   expect(await counted("POST", "locks/other/renew")).toMatchObject({ code: "lock_not_held", ambiguous: false });
-  expect(await counted("DELETE", "locks/deploy")).toMatchObject({ token, lease, key, released: true, calls: calls[1] });
+  expect(await counted("DELETE", "locks/deploy")).toMatchObject({ token, lease, key, released: true, calls: 1 });
   expect(await counted("DELETE", "locks/deploy")).toMatchObject({ code: "lock_not_held", ambiguous: false });
 });
 

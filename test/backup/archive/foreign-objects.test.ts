@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { CompressedExport } from "../../../src/backup/export/compressed-export.ts";
 import { maxPageItems } from "../../../src/kv/limits.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
-import { loadRelease } from "../../released/nodes.ts";
+import { type Commit, loadRelease, previousRelease } from "../../released/nodes.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket, fakeBucket } from "../fake-bucket.ts";
 
@@ -129,16 +129,16 @@ test.each(["since-", "keys-"])("a damaged %s file is reported until the next bac
   expect(await restored()).toBe("a=4");
 });
 
-async function postTo(commit: "75fb1e0" | "05641c9", path: string): Promise<Json> {
+async function postTo(commit: Commit, path: string): Promise<Json> {
   const env = client.nodes.env({ RAFT_BACKUPS: bucket, API_TOKEN: "root" });
   const request = new Request(`http://localhost${path}`, { method: "POST", headers: { authorization: "Bearer root" } });
   const context = { waitUntil: () => undefined } as unknown as ExecutionContext;
   return await (await (await loadRelease(commit)).default.fetch(request, env, context)).json();
 }
 
-test("0.3.0 restores the files of this release", async () => {
+test("the previous release restores the files of this release", async () => {
   for (const value of "12") await backUp(value);
-  expect(await postTo("05641c9", "/v1/restore?into=copy")).toMatchObject({ verified: true });
+  expect(await postTo(previousRelease, "/v1/restore?into=copy")).toMatchObject({ verified: true });
   expect(await client.pairs("copy")).toEqual(["a=2"]);
 }, 30_000);
 
