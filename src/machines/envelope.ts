@@ -17,6 +17,17 @@ export interface Envelope {
   /** How long the result is kept. */
   readonly keptMs: number;
   readonly command: Uint8Array;
+  /** It comes last, where 0.9.0 ignores it. An envelope of 0.9.0 has none. */
+  readonly extras?: Extras | undefined;
+}
+
+interface Extras {
+  /** The secret from which the random values of `apply` follow. */
+  readonly seed: Uint8Array;
+  /** The sender's clock, which `apply` sees. The cluster time is no date. */
+  readonly wallMs: number;
+  /** Whether the caller says that the command frees space. */
+  readonly frees: boolean;
 }
 
 /** The first byte of an envelope's result. */
@@ -27,6 +38,7 @@ export const outcomes = { returned: 0, reused: 1, forgotten: 2 } as const;
 export const maxKeptResultBytes = 1_900_000;
 /** The length of an id, and of a fingerprint. */
 export const tagBytes = 16;
+const seedBytes = 32;
 
 /**
  * The first bytes of each envelope. A group may also get plain commands from callers without `raftGroup`. No UTF-8 text
@@ -34,8 +46,13 @@ export const tagBytes = 16;
  */
 const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b, 1);
 
-export function encodeEnvelope({ id, fingerprint, keptMs, command }: Envelope): Uint8Array {
-  return new ByteWriter(command.length + 64).raw(mark).raw(id).raw(fingerprint).u53(keptMs).bytes(command).finish();
+export function drawExtras(frees: boolean): Extras {
+  return { seed: crypto.getRandomValues(new Uint8Array(seedBytes)), wallMs: Math.floor(Date.now()), frees };
+}
+
+export function encodeEnvelope({ id, fingerprint, keptMs, command, extras }: Envelope): Uint8Array {
+  const writer = new ByteWriter(command.length + 128).raw(mark).raw(id).raw(fingerprint).u53(keptMs).bytes(command);
+  return (extras === undefined ? writer : writer.raw(extras.seed).u53(extras.wallMs).flag(extras.frees)).finish();
 }
 
 /** Returns undefined for a plain command. */
@@ -47,5 +64,9 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
     fingerprint: reader.raw(tagBytes),
     keptMs: reader.u53(),
     command: reader.bytes(),
+    extras:
+      reader.remaining > seedBytes
+        ? { seed: reader.raw(seedBytes), wallMs: reader.u53(), frees: reader.u8() === 1 }
+        : undefined,
   }));
 }

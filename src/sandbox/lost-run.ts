@@ -11,7 +11,7 @@ interface OpenRun {
   /** Returns true if the present code is known to be the run's own. */
   readonly isPresent?: () => boolean;
   /** Called if the platform has ended the run. */
-  readonly lost: () => void;
+  readonly lost?: () => void;
   /** Throws in any other request or object (Workers docs, "Cannot perform I/O on behalf of a different request"). */
   readonly useStorage: () => unknown;
   readonly restore: () => void;
@@ -38,7 +38,7 @@ export function endLostRun(): void {
     useStorage();
   } catch {
     open = null;
-    lost();
+    lost?.();
     restore();
   }
 }

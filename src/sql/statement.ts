@@ -173,6 +173,28 @@ export function variesBesideDates(tokens: readonly Token[]): boolean {
   });
 }
 
+const withoutArguments = new Set("random total_changes last_insert_rowid sqlite_version sqlite_source_id".split(" "));
+
+/** Whether a value makes `date` and the like read the clock. */
+export function meansNow(value: unknown): boolean {
+  return typeof value === "string" && /^(?:now|subsec(?:ond)?)$/i.test(value);
+}
+
+/** Returns the functions that SQL calls and that are certain to vary. Unlike `mayVary`, it finds nothing in SQL that does not. */
+export function varyingCalls(tokens: readonly Token[]): readonly string[] {
+  const isNow = ([from, to]: readonly [number, number]): boolean =>
+    to === from + 1 && tokens[from]?.kind === "string" && meansNow(tokens[from].value);
+  const varies = ({ key, value }: Token, at: number): boolean => {
+    if (/^current_(?:date|time|timestamp)$/.test(key)) return tokens[at - 1]?.key !== ".";
+    if (tokens[at + 1]?.key !== "(") return false;
+    if (!callsDate(tokens, at))
+      return withoutArguments.has(value) ? tokens[at + 2]?.key === ")" : value === "randomblob";
+    const times = timesOf(tokens, at);
+    return times.length === 0 || times.some(isNow);
+  };
+  return tokens.filter(varies).map(({ value }) => value);
+}
+
 /** Is in the error of a statement of `withoutClock` that would have read the clock. */
 export const clockMark = "raft_reads_the_clock";
 

@@ -103,6 +103,8 @@ const statusOf = {
   read_failed: 500,
   /** The nodes of your own state machine have different data, and no majority settles it. Call `$admin.chooseNode()`. */
   data_disputed: 503,
+  /** The state machine threw an error while it applied the command, which was undone. */
+  command_failed: 500,
   /** Nodes respond, but none knows a leader. */
   no_leader: 503,
   /** The request was not served in time. The message has the reason. */

@@ -90,6 +90,14 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   store_full: passedOn("store_full"),
   read_failed: { failure, final: failedRead },
   data_disputed: passedOn("data_disputed"),
+  command_failed: {
+    failure,
+    final: (reason) => ({
+      code: "command_failed",
+      message: `The command was undone, because apply() threw ${withPeriod(reason)}`,
+      facts: { reason },
+    }),
+  },
   future_index: passedOn("future_index"),
   quota_exceeded: passedOn("quota_exceeded"),
 };

@@ -26,7 +26,7 @@ export interface MachineTables {
 }
 
 const definition = /\b(?:create|alter|drop)\b/i;
-const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
+export const diskError = /\bSQLITE_(?:FULL|IOERR|NOMEM|CORRUPT)/;
 /**
  * A statement without one of these words does not run the triggers of a cut. `replace` is left out, because it is also
  * a function, and the statement of that name has `into`.
@@ -36,7 +36,10 @@ export const writingWords: ReadonlySet<string> = new Set(["into", "update", "del
  * The errors that every node gets alike: the triggers of a cut can't cause them, and do not change which rows remain
  * after them.
  */
-const commonError = /constraint failed|syntax error|no such |already exists/;
+const commonError = /constraint failed|SQLITE_CONSTRAINT|syntax error|no such |already exists/;
+
+/** The library has refused what a state machine did. Its command fails even if it catches this error. */
+export class RefusedUse extends Error {}
 
 export class MachineSql {
   private readonly tables: MachineTables;
@@ -56,7 +59,7 @@ export class MachineSql {
    */
   private exec<Row extends SqlRow>(statement: string, bindings: Bindings): SqlCursor<Row> {
     const { tables } = this;
-    if (definition.test(statement)) tables.defining(statement);
+    if (definition.test(statement)) this.defining(statement);
     const tokens = tables.isCutOpen ? tokensOf(statement) : [];
     const meetsCut = tokens.some(({ key }) => writingWords.has(key));
     try {
@@ -65,6 +68,14 @@ export class MachineSql {
       const reason = messageOf(error);
       if (meetsCut ? !commonError.test(reason) : diskError.test(reason)) this.abort(`a statement failed: ${reason}`);
       throw error;
+    }
+  }
+
+  private defining(statement: string): void {
+    try {
+      this.tables.defining(statement);
+    } catch (error) {
+      throw new RefusedUse(messageOf(error), { cause: error });
     }
   }
 }

@@ -13,6 +13,7 @@ import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
+import type { FailureMemory } from "../turn/failed-commands.ts";
 import type { StoreSize } from "./store-size.ts";
 
 /** Why instances of a node have ended themselves, one after the other. */
@@ -54,6 +55,12 @@ const maxRemembered = 10_000;
 export class CrashHistory {
   private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
   private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
+  private readonly failures = new BoundedMap<string, FailureMemory>(maxRemembered);
+
+  /** @param node names a storage and its group, because another group of the same name has the same terms */
+  failuresOf(node: string): FailureMemory {
+    return this.failures.ensure(node, () => ({ ledTerms: [], abandonedIndex: 0, fatal: null }));
+  }
 
   /** Called when an instance of an object ends itself. */
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
@@ -103,6 +110,11 @@ export class CrashHistory {
     return configured;
   }
 
+  /** Called when the cause of an object's crashes is gone. */
+  forgetCrash(object: string): void {
+    this.crashes.delete(object);
+  }
+
   forgetObject(object: string): void {
     this.crashes.delete(object);
     this.caps.delete(object);
@@ -111,6 +123,7 @@ export class CrashHistory {
   forget(): void {
     this.crashes.clear();
     this.caps.clear();
+    this.failures.clear();
   }
 }
 

@@ -69,6 +69,19 @@ export interface Comparison {
 export interface Skip extends SkippedEntries {
   /** Whether a majority of the voters is known to skip it. */
   readonly isDecided: boolean;
+  /** The index of the entry that has decided it, if that was no operator (`FailedCommands`). */
+  readonly verdict?: number;
+}
+
+/** A node's report that `apply` has thrown at an entry, before which it waits. */
+export interface Failure {
+  readonly index: number;
+  /** The node's present term. */
+  readonly inTerm: number;
+  /** Terms since that of the entry in which the node has led. */
+  readonly led: readonly number[];
+  /** Whether it may have answered the command with a predicted result. */
+  readonly mayHaveAnswered: boolean;
 }
 
 export interface Note {
@@ -79,6 +92,9 @@ export interface Note {
   /** The dispute for which the sender refuses its callers. */
   readonly dispute?: Dispute;
   readonly skips?: readonly Skip[];
+  readonly failure?: Failure;
+  /** The last entry that the sender's state includes, while either node reports a failure. */
+  readonly stateIndex?: number;
   /** `RaftLog.committedRules`, for a peer whose log a snapshot is going to replace. */
   readonly rules?: number;
 }
@@ -95,13 +111,17 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, dispute, skips, rules } = fieldsIn(parseJson(encodeText(text)));
+  const { check, report, isDivergent, dispute, skips, failure, stateIndex, rules } = fieldsIn(
+    parseJson(encodeText(text)),
+  );
   return {
     ...(isCheck(check) && { check }),
     ...(isReport(report) && { report }),
     ...(isDivergent === true && { isDivergent }),
     ...(isDispute(dispute) && { dispute }),
     ...(Array.isArray(skips) && { skips: skips.filter(isSkip) }),
+    ...(isFailure(failure) && { failure }),
+    ...(isCount(stateIndex) && { stateIndex }),
     ...(isCount(rules) && { rules }),
   };
 }
@@ -109,6 +129,13 @@ export function decodeNote(text: string): Note {
 export function isSkip(value: unknown): value is Skip {
   const { index, term, lastIndex = 0, isDecided } = fieldsIn(value);
   return [index, term, lastIndex].every(isCount) && typeof isDecided === "boolean";
+}
+
+function isFailure(value: unknown): value is Failure {
+  const { index, inTerm, led, mayHaveAnswered } = fieldsIn(value);
+  return (
+    Array.isArray(led) && [index, inTerm, ...(led as unknown[])].every(isCount) && typeof mayHaveAnswered === "boolean"
+  );
 }
 
 function isCheck(value: unknown): value is Check {

@@ -8,8 +8,9 @@ import { attributesOf } from "../storage/attributes.ts";
 
 /**
  * Deletes the first entry of the log, so that a new member gets a snapshot instead of replaying the log. That is needed
- * in two cases, in which a replay may lead to another state than this node's:
+ * where a replay may lead to another state than this node's:
  *
+ * - The state machine is a user's. Its code may have changed since it applied the entries.
  * - The log began under a release up to 0.2.0, where the outcome of a command depends on the node's past. New members
  *   could agree on other outcomes than the acknowledged ones, and replace the nodes that have those.
  * - The states of the nodes differ, and none has a majority (a dispute). By adding a node, the operator then chooses
@@ -22,6 +23,7 @@ export function preventReplay(driver: Driver, snapshots: SnapshotStore, rules: n
   if (!driver.isActive || log.firstIndex !== 1 || driver.applier.stateIndex === 0) return;
   if (members(configuration).every((id) => attributesOf(configuration, id) === null)) return;
   const beganEarlier = rules >= firstGuardedRules && (log.read(1, 1, 0)[0]?.rules ?? 0) < firstGuardedRules;
-  if (!beganEarlier && driver.replica.divergence?.state !== "disputed") return;
+  const isOwn = driver.failures !== undefined;
+  if (!isOwn && !beganEarlier && driver.replica.divergence?.state !== "disputed") return;
   if ((snapshots.refusal?.() ?? null) === null) driver.turn(nowMs, () => driver.snapshots.compactTo(1));
 }

@@ -25,6 +25,8 @@ export interface ReplicaRecord {
   readonly isEmptied?: boolean;
   /** Whether the state is from a snapshot that no release up to 0.2.0 can have sent. Only kept for `StateMachine.mayDiffer`. */
   readonly isExactCopy?: boolean;
+  /** Whether a user's state machine on this node has ever had `predictResult`, even if its present code has not. */
+  readonly predicts?: boolean;
   /** See `RaftLog.committedRules`. */
   readonly rules?: number;
   /**

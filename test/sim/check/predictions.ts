@@ -34,8 +34,8 @@ patchMethod(Applier.prototype, "hold", (self, inputs, original) => {
   return original(...inputs);
 });
 
-patchMethod(Applier.prototype, "apply", (self, [committed], original) => {
-  const results = original(committed) as Results;
+patchMethod(Applier.prototype, "apply", (self, [committed, holdMs], original) => {
+  const results = original(committed, holdMs) as Results;
   for (const entry of told.size > 0 ? (committed as Entry[]) : []) {
     const name = nameOf(self, entry);
     const [predicted, applied] = [told.get(name), results.get(entry.index)];

@@ -9,16 +9,7 @@ import { Oracle } from "./oracle.ts";
 import { inScene } from "./scene.ts";
 
 /** The draws that the library does not pass yet. */
-const pending: readonly (TraitName | EpisodeName)[] = [
-  "a caught error of a type",
-  "time and chance",
-  "shared buffers",
-  "a query that writes",
-  "commands that throw",
-  "rows that are not read",
-  "days of time",
-  "a full group",
-];
+const pending: readonly (TraitName | EpisodeName)[] = [];
 
 const allTraits = (Object.keys(traits) as TraitName[]).filter((name) => !pending.includes(name));
 const allEpisodes = (Object.keys(episodes) as EpisodeName[]).filter((name) => !pending.includes(name));

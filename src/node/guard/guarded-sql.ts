@@ -1,0 +1,235 @@
+/**
+ * Refuses the SQL of a user's state machine that would make the nodes differ.
+ *
+ * Such SQL writes where only one node runs it, or reads the clock, chance or the past of its connection in `apply`. The
+ * function that does so can also be in a default, a trigger or a view. Those are no fault until a command reaches them,
+ * so SQLite is asked what the statement would call.
+ */
+
+import {
+  clockMark,
+  createsFromSelect,
+  hasDates,
+  meansNow,
+  readStatements,
+  type Statement,
+  varyingCalls,
+  withoutClock,
+} from "../../sql/statement.ts";
+import { tokensOf } from "../../sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { type Bindings, RefusedUse } from "../base/machine-sql.ts";
+import { messageOf } from "../base/refusals.ts";
+
+/** What the code that is running may do. */
+export interface Rights {
+  readonly mayWrite: boolean;
+  /** Whether every node must get the same from it. */
+  readonly isRepeated: boolean;
+}
+
+/** What the text of one `exec` shows. */
+interface Reading {
+  readonly statements: readonly Statement[];
+  readonly writes: boolean;
+  /** Whether it returns the rows that it has written. */
+  readonly returns: boolean;
+  /** The functions that vary, in statements that run them and in definitions that keep them. */
+  readonly calls: readonly string[];
+  readonly keeps: readonly string[];
+  readonly defines: boolean;
+  readonly hasDates: boolean;
+  readonly saysNow: boolean;
+  /** The text with `OR ABORT` in place of `OR ROLLBACK`, which would end the node's transaction. Null if it has none. */
+  readonly aborting: string | null;
+}
+
+const readings = new WeakMap<object, Reading>();
+const maxExplained = 256;
+const conflict = /(?:UNIQUE|NOT NULL|CHECK) constraint failed/;
+
+export class GuardedSql {
+  rights: Rights = { mayWrite: false, isRepeated: false };
+  /** The first refusal since this was last reset. */
+  refusal: Error | null = null;
+  isExecuting = false;
+  private readonly storage: Pick<DurableObjectStorage, "transactionSync">;
+  private inner: Sql | null = null;
+  /** The cursors of writes, whose statements are active until their last row is read. */
+  private readonly unfinished: SqlCursor<SqlRow>[] = [];
+  /** The functions that vary, of all definitions that this state machine has seen. Null until a command needs them. */
+  private kept: Set<string> | null = null;
+  /** The statements that were found to reach none of them. */
+  private readonly harmless = new BoundedMap<string, true>(maxExplained);
+
+  constructor(storage: Pick<DurableObjectStorage, "transactionSync">) {
+    this.storage = storage;
+  }
+
+  /** What `createStateMachine` receives. */
+  readonly sql: Sql = { exec: (text, ...bindings) => this.exec(text, bindings) };
+
+  /** Called before each start of a state machine, whose tables may have been replaced. */
+  open(inner: Sql): void {
+    this.inner = inner;
+    this.kept = null;
+    this.harmless.clear();
+  }
+
+  refuse(reason: string): never {
+    const error = new RefusedUse(reason);
+    this.refusal ??= error;
+    throw error;
+  }
+
+  /** Ends the writes whose rows the state machine has not read. SQLite can't commit beside them. */
+  finish(): void {
+    for (const cursor of this.unfinished.splice(0)) cursor.toArray();
+  }
+
+  private exec<Row extends SqlRow>(text: string, bindings: Bindings): SqlCursor<Row> {
+    const reading = readingOf(text);
+    const { mayWrite, isRepeated } = this.rights;
+    if (reading.writes && !mayWrite) {
+      this.refuse(
+        "Only apply() and createStateMachine() may write, because no other node would repeat this write. Propose a command.",
+      );
+    }
+    if (reading.defines) this.harmless.clear();
+    if (!isRepeated) {
+      if (reading.defines) this.kept = null;
+      return this.run(text, reading, bindings);
+    }
+    const [call] = reading.calls;
+    if (call !== undefined) this.refuseCall(call, "A statement");
+    const kept = (this.kept ??= this.readKept());
+    for (const name of reading.keeps) kept.add(name);
+    if (kept.size === 0) return this.repeat(text, reading, bindings);
+    const { statements } = reading;
+    const last = statements.at(-1) as Statement;
+    if (statements.length === 1) {
+      this.refuseKept(last, kept, bindings);
+      return this.repeat(text, reading, bindings);
+    }
+    // A statement may need what those before it define. Only the last one takes bindings.
+    for (const { text: earlier } of statements.slice(0, -1)) this.exec(earlier, []).toArray();
+    return this.exec(last.text, bindings);
+  }
+
+  /** Runs a statement that every node runs. */
+  private repeat<Row extends SqlRow>(text: string, reading: Reading, bindings: Bindings): SqlCursor<Row> {
+    const { aborting } = reading;
+    // `withoutClock` changes the names of columns and the use of indexes, so it is only for a statement in doubt.
+    const mayReadClock = reading.hasDates && (reading.saysNow || bindings.some(meansNow));
+    const checked = (one: Statement): string => (one.kind === "define" ? one.text : withoutClock(one));
+    const safe = aborting ?? text;
+    try {
+      return this.run(mayReadClock ? readStatements(safe).map(checked).join(";\n") : safe, reading, bindings);
+    } catch (error) {
+      if (messageOf(error).includes(clockMark)) this.refuseCall("'now'", "A statement");
+      const isRolledBack = (aborting !== null && conflict.test(messageOf(error))) || this.hasEndedTransaction(error);
+      if (isRolledBack) this.refusal ??= error as Error;
+      throw error;
+    }
+  }
+
+  /** After an error that has ended the transaction, workerd fails each new savepoint with that error. */
+  private hasEndedTransaction(error: unknown): boolean {
+    try {
+      this.storage.transactionSync(() => undefined);
+      return false;
+    } catch (later) {
+      return messageOf(later) === messageOf(error);
+    }
+  }
+
+  private run<Row extends SqlRow>(text: string, { returns }: Reading, bindings: Bindings): SqlCursor<Row> {
+    this.isExecuting = true;
+    try {
+      const cursor = (this.inner as Sql).exec<Row>(text, ...bindings);
+      if (returns) this.unfinished.push(cursor);
+      return cursor;
+    } catch (error) {
+      if (error instanceof RefusedUse) this.refusal ??= error;
+      throw error;
+    } finally {
+      this.isExecuting = false;
+    }
+  }
+
+  private readKept(): Set<string> {
+    const select = "SELECT sql FROM sqlite_schema WHERE type != 'index' AND name NOT GLOB 'raft_*' AND sql NOT NULL";
+    const entries = (this.inner as Sql).exec<{ sql: string }>(select).toArray();
+    return new Set(entries.flatMap(({ sql }) => varyingCalls(tokensOf(sql))));
+  }
+
+  /** Refuses a statement whose program calls one of these functions more often than its own text does. */
+  private refuseKept(statement: Statement, kept: ReadonlySet<string>, bindings: Bindings): void {
+    const { text, tokens } = statement;
+    if (!computes(statement) || tokens[0]?.key === "explain" || this.harmless.has(text)) return;
+    const program = this.explain(text, bindings);
+    if (program === null) return;
+    for (const name of kept) {
+      const named = tokens.filter(({ value }, at) => value === name && tokens[at + 1]?.key === "(").length;
+      const called = program.filter(({ opcode, p4 }) => opcode === "Function" && String(p4).startsWith(`${name}(`));
+      if (called.length > named) this.refuseCall(name, "A default, trigger or view");
+    }
+    this.harmless.set(text, true);
+  }
+
+  /** Returns null for an invalid statement, which is going to fail with its own error. */
+  private explain(text: string, bindings: Bindings): readonly SqlRow[] | null {
+    try {
+      return (this.inner as Sql).exec(`EXPLAIN ${text}`, ...bindings).toArray();
+    } catch {
+      return null;
+    }
+  }
+
+  private refuseCall(name: string, subject: string): never {
+    const [source, advice] = name.startsWith("random")
+      ? ["chance", "Bind a value of Math.random() or crypto.randomUUID()"]
+      : /^(?:total_|last_|sqlite_)/.test(name)
+        ? ["the past of its node", "Read what a statement has written with RETURNING"]
+        : ["the clock", "Bind the value of Date.now()"];
+    return this.refuse(`${subject} uses ${name} in apply(), but ${source} differs between the nodes. ${advice}.`);
+  }
+}
+
+function readingOf(text: string): Reading {
+  const statements = readStatements(text);
+  const reading = readings.get(statements) ?? read(statements);
+  readings.set(statements, reading);
+  return reading;
+}
+
+function read(statements: readonly Statement[]): Reading {
+  const has = (word: string, { tokens }: Statement): boolean => tokens.some(({ key }) => key === word);
+  const callsIn = (some: readonly Statement[]): readonly string[] => some.flatMap(({ tokens }) => varyingCalls(tokens));
+  const computing = statements.filter(computes);
+  const aborting = statements.map(withoutRollback);
+  return {
+    statements,
+    writes: statements.some((one) => (one.kind === "pragma" ? has("=", one) : one.kind !== "read")),
+    returns: statements.some((one) => one.kind === "write" && has("returning", one)),
+    calls: callsIn(computing),
+    keeps: callsIn(statements.filter((one) => !computes(one))),
+    defines: statements.some(({ kind }) => kind === "define"),
+    hasDates: computing.some(({ tokens }) => hasDates(tokens)),
+    saysNow: computing.some(({ tokens }) => tokens.some(({ kind, value }) => kind === "string" && meansNow(value))),
+    aborting: statements.some(({ text }, at) => text !== aborting[at]) ? aborting.join(";\n") : null,
+  };
+}
+
+/** Whether a statement evaluates its expressions. A definition only stores them. */
+function computes(statement: Statement): boolean {
+  return statement.kind === "read" || statement.kind === "write" || createsFromSelect(statement);
+}
+
+function withoutRollback({ text, tokens, kind }: Statement): string {
+  const isClause = (at: number): boolean =>
+    tokens[at - 1]?.key === "or" && ["insert", "update"].includes(tokens[at - 2]?.key ?? "");
+  const word = kind === "write" ? tokens.find(({ key }, at) => key === "rollback" && isClause(at)) : undefined;
+  return word === undefined ? text : `${text.slice(0, word.start)}ABORT${text.slice(word.end)}`;
+}
