@@ -8,8 +8,10 @@
  */
 
 import type { DigestPart, Sql, SqlRow } from "../state-machine.ts";
+import { machineTables } from "./definitions.ts";
 import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
+import { keptResultsTable } from "./own-names.ts";
 import { RowHash } from "./row-hash.ts";
 import { quoted, readSchema, readShape } from "./table-shape.ts";
 
@@ -59,9 +61,12 @@ const selectColumns = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden =
 /**
  * Returns the digest of a part of these tables, for a `StateMachine.digest` that adds something to it. Its version follows from
  * their columns, so nodes are not compared while a deploy changes those.
+ *
+ * @param tables undefined for all ordinary tables, as in `StateMachine.tables`
  */
-export function digestTables(sql: Sql, tables: readonly string[], from: string, work: number): DigestPart {
-  return digestShapes(sql, readAllShapes(sql, tables), from, work);
+export function digestTables(sql: Sql, tables: readonly string[] | undefined, from: string, work: number): DigestPart {
+  const names = tables ?? machineTables(sql).filter((name) => name !== keptResultsTable);
+  return digestShapes(sql, readAllShapes(sql, names), from, work);
 }
 
 /** Like `digestTables` for tables with primary keys, but `addRelated` can add further values to the hash. */
