@@ -8,10 +8,12 @@
 
 import { definitionChanges } from "../../sql/definition-changes.ts";
 import { RowHash } from "../../sql/row-hash.ts";
+import { readStatements } from "../../sql/statement.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
 import type { Bindings } from "../base/machine-sql.ts";
+import type { StateRecord } from "./state-record.ts";
 
 export interface StartHost {
   /** The node's database. */
@@ -22,7 +24,7 @@ export interface StartHost {
   transaction(work: () => void): void;
 }
 
-const writing = /\b(?:into|update|delete|drop)\b/i;
+const writing = /\b(?:into|update|delete)\b/i;
 /** Bounds the text of the record, which a node reads at each start. */
 const maxRemembered = 1000;
 const undo = new Error("undo");
@@ -31,16 +33,19 @@ export class MachineStart {
   /** The definitions before the start. */
   readonly schema: readonly SchemaEntry[];
   private readonly host: StartHost;
+  private readonly record: StateRecord | null;
   /** The hashes of the statements that may write. */
   private readonly writes = new Set<string>();
   /** The statements that have changed rows, by their hashes. */
   private readonly changes = new Map<string, string>();
   private skipped: ReadonlySet<string> = new Set();
-  private hasDroppedTable = false;
+  private readonly dropped = new Set<string>();
   private hasEnded = false;
 
-  constructor(host: StartHost) {
+  /** @param record null if earlier starts have left none */
+  constructor(host: StartHost, record: StateRecord | null) {
     this.host = host;
+    this.record = record;
     this.schema = readSchema(host.sql);
   }
 
@@ -48,10 +53,10 @@ export class MachineStart {
    * Creates the state machine. If it repeats changes of rows that an earlier start has made, they are undone, and it is
    * created once more without those statements.
    *
-   * @param known the hashes of what earlier starts have written. Undefined if they have left no record
    * @throws if it changes rows in a new way and changes no definition, because the program expects that to take effect
    */
-  run(create: (sql: Sql) => StateMachine, known: readonly string[] | undefined): StateMachine {
+  run(create: (sql: Sql) => StateMachine): StateMachine {
+    const known = this.record?.startWrites;
     const isComplete = known !== undefined && known.length < maxRemembered;
     let machine = this.attempt(create);
     if (machine === null && [...this.changes.keys()].every((hash) => !isComplete || known.includes(hash))) {
@@ -67,9 +72,9 @@ export class MachineStart {
     );
   }
 
-  /** Returns `known` for the next start. */
-  remembered(known: readonly string[]): readonly string[] {
-    return [...new Set([...known, ...this.writes])].slice(-maxRemembered);
+  /** `StateRecord.startWrites` for the next start. */
+  get remembered(): readonly string[] {
+    return [...new Set([...(this.record?.startWrites ?? []), ...this.writes])].slice(-maxRemembered);
   }
 
   /** Returns null, and undoes the start, if it has changed rows and no definition. */
@@ -90,25 +95,55 @@ export class MachineStart {
 
   private get hasDefined(): boolean {
     const textOf = (schema: readonly SchemaEntry[]): string => JSON.stringify(schema.map(({ sql }) => sql).toSorted());
-    return this.hasDroppedTable || textOf(this.schema) !== textOf(readSchema(this.host.sql));
+    return this.dropped.size > 0 || textOf(this.schema) !== textOf(readSchema(this.host.sql));
   }
 
   private exec<Row extends SqlRow>(text: string, bindings: Bindings): SqlCursor<Row> {
     const { sql, machineSql } = this.host;
-    if (this.hasEnded || !writing.test(text) || onlyTunesSearch(text)) return machineSql.exec(text, ...bindings);
-    if (this.skipped.has(text)) return sql.exec("SELECT 1 WHERE 0");
+    if (this.hasEnded) return machineSql.exec(text, ...bindings);
+    this.noteDrops(text);
+    if (!writing.test(text) || onlyTunesSearch(text)) return machineSql.exec(text, ...bindings);
+    const hash = hashOf(text, bindings);
+    if (this.skipped.has(text) || this.repeatsFirstRows(text, hash)) return sql.exec("SELECT 1 WHERE 0");
     const total = (): unknown => sql.exec("SELECT total_changes() AS total").toArray()[0]?.["total"];
     const before = total();
     const cursor = machineSql.exec<Row>(text, ...bindings);
-    const hash = hashOf(text, bindings);
     this.writes.add(hash);
     if (total() !== before) this.changes.set(hash, text);
-    // A table that is dropped and created again needs its rows, although its definition is the same.
-    this.hasDroppedTable ||= definitionChanges(text).some(
-      ({ verb, kind, name }) =>
-        verb === "drop" && kind === "table" && this.schema.some((entry) => folded(entry.name) === name),
-    );
     return cursor;
+  }
+
+  /** Notes a table that gives up its name. Another one with that name needs its rows, although its definition is the same. */
+  private noteDrops(text: string): void {
+    for (const { verb, kind, name, newName } of definitionChanges(text)) {
+      const leaves = kind === "table" && (verb === "drop" || newName !== undefined);
+      if (leaves && this.existed(name)) this.dropped.add(name);
+    }
+  }
+
+  /** Whether the text only adds rows unless they exist, and an earlier start has already run it over the same tables. */
+  private repeatsFirstRows(text: string, hash: string): boolean {
+    const { record } = this;
+    if (record === null || record.isReplaced === true || !record.startWrites.includes(hash)) return false;
+    // This start may have removed the rows itself.
+    if ([...this.changes.values()].some((earlier) => /\b(?:delete|update|replace)\b/i.test(earlier))) return false;
+    return readStatements(text).every((statement) => {
+      const { tokens } = statement;
+      const words = tokens.map(({ key }) => key).join(" ");
+      const [created] = definitionChanges(statement.text);
+      if (created !== undefined) return created.verb === "create" && this.isAsBefore(created.name);
+      const table = tokens.find((_, at) => tokens[at - 1]?.key === "into")?.value ?? "";
+      const isSeed = /^insert (?:or ignore |.* do nothing)/.test(words) && !/\b(?:select|returning)\b/.test(words);
+      return isSeed && this.isAsBefore(table);
+    });
+  }
+
+  private existed(name: string): boolean {
+    return this.schema.some((entry) => folded(entry.name) === name);
+  }
+
+  private isAsBefore(name: string): boolean {
+    return this.existed(name) && !this.dropped.has(name);
   }
 }
 

@@ -25,6 +25,8 @@ export interface Past {
 export interface StateRecord extends Past {
   /** The hashes of the latest statements with which starts have written rows. */
   readonly startWrites: readonly string[];
+  /** Whether a snapshot has replaced the state since the last start. It may never have met those statements. */
+  readonly isReplaced?: boolean | undefined;
 }
 
 /** Returns null if 0.9.0 has stored the tables, or has installed a snapshot since the record was saved. */
