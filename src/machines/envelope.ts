@@ -24,8 +24,6 @@ export interface Envelope {
 interface Extras {
   /** The secret from which the random values of `apply` follow. */
   readonly seed: Uint8Array;
-  /** The sender's clock, which `apply` sees. The cluster time is no date. */
-  readonly wallMs: number;
   /** Whether the caller says that the command frees space. */
   readonly frees: boolean;
 }
@@ -47,12 +45,12 @@ const seedBytes = 32;
 const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b, 1);
 
 export function drawExtras(frees: boolean): Extras {
-  return { seed: crypto.getRandomValues(new Uint8Array(seedBytes)), wallMs: Math.floor(Date.now()), frees };
+  return { seed: crypto.getRandomValues(new Uint8Array(seedBytes)), frees };
 }
 
 export function encodeEnvelope({ id, fingerprint, keptMs, command, extras }: Envelope): Uint8Array {
   const writer = new ByteWriter(command.length + 128).raw(mark).raw(id).raw(fingerprint).u53(keptMs).bytes(command);
-  return (extras === undefined ? writer : writer.raw(extras.seed).u53(extras.wallMs).flag(extras.frees)).finish();
+  return (extras === undefined ? writer : writer.raw(extras.seed).flag(extras.frees)).finish();
 }
 
 /** Returns undefined for a plain command. */
@@ -64,9 +62,6 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
     fingerprint: reader.raw(tagBytes),
     keptMs: reader.u53(),
     command: reader.bytes(),
-    extras:
-      reader.remaining > seedBytes
-        ? { seed: reader.raw(seedBytes), wallMs: reader.u53(), frees: reader.u8() === 1 }
-        : undefined,
+    extras: reader.remaining > seedBytes ? { seed: reader.raw(seedBytes), frees: reader.u8() === 1 } : undefined,
   }));
 }
