@@ -44,7 +44,7 @@ export interface TestClusterOptions {
   readonly network?: boolean;
   /** The port of 127.0.0.1 to listen on; by default a free one. */
   readonly port?: number;
-  /** Receives each line that the Worker and the nodes log. Without it, only a `machine_warning` is printed. */
+  /** Receives each line that the Worker and the nodes log. Without it, only `start_failed` and `timer_stuck` are printed. */
   readonly onLog?: (line: string) => void;
 }
 
@@ -180,17 +180,14 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   }
 }
 
-/**
- * The default for `onLog`, which prints only a `machine_warning`. Such a warning explains why a test loses rows, which
- * the failed assertion does not.
- */
-function printMachineWarning(line: string): void {
-  if (line.includes('"event":"machine_warning"')) print(line);
+/** The default for `onLog`. These lines name a slip in a state machine, which a failed assertion does not. */
+function printSlips(line: string): void {
+  if (/"event":"(?:start_failed|timer_stuck)"/.test(line)) print(line);
 }
 
 /** Throws if the Worker does not compile. */
 async function build(options: TestClusterOptions): Promise<Release> {
-  const { config = null, env, network = false, token, onLog = printMachineWarning } = options;
+  const { config = null, env, network = false, token, onLog = printSlips } = options;
   if (config === null && options.workers !== undefined) {
     throw new Error("`workers` needs the `config` of your own Worker");
   }

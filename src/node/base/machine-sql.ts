@@ -42,6 +42,8 @@ const commonError = /constraint failed|SQLITE_CONSTRAINT|syntax error|no such |a
 export class RefusedUse extends Error {}
 
 export class MachineSql {
+  /** By all statements of the state machine. */
+  rowsWritten = 0;
   private readonly tables: MachineTables;
   private readonly abort: (reason: string) => void;
 
@@ -63,7 +65,11 @@ export class MachineSql {
     const tokens = tables.isCutOpen ? tokensOf(statement) : [];
     const meetsCut = tokens.some(({ key }) => writingWords.has(key));
     try {
-      return meetsCut ? tables.writeBesideCut(statement, tokens, bindings) : tables.sql.exec(statement, ...bindings);
+      const cursor = meetsCut
+        ? tables.writeBesideCut<Row>(statement, tokens, bindings)
+        : tables.sql.exec<Row>(statement, ...bindings);
+      this.rowsWritten += cursor.rowsWritten;
+      return cursor;
     } catch (error) {
       const reason = messageOf(error);
       if (meetsCut ? !commonError.test(reason) : diskError.test(reason)) this.abort(`a statement failed: ${reason}`);

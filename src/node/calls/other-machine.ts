@@ -18,7 +18,7 @@ import { machinePaths } from "./client-calls.ts";
 
 const notStore = refusal(
   "other_machine",
-  "This call needs the key-value store, but RAFT_NODE runs a state machine of your own. Call that with raftGroup(), and back it up with its $admin.exportTo(). The store needs a Worker of its own.",
+  "This call needs the key-value store, but RAFT_NODE runs a state machine of your own. Call that with raftGroup(), and back it up with its $admin.exportTo(). To use both, bind KeyValueNode as RAFT_NODE, and your class under another name.",
 );
 const notClass = refusal(
   "other_machine",

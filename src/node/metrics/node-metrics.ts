@@ -271,6 +271,12 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
     this.log("transfer", { to, result, cause });
   }
 
+  timerStuck(timerMs: number): void {
+    const reason =
+      "The command of timerCommand() leaves the timer due, so it is proposed less often. Let apply() move nextTimerMs().";
+    this.log("timer_stuck", { timer_ms: timerMs, reason });
+  }
+
   snapshotSent(peer: NodeId, delivered: boolean): void {
     const result = delivered ? "delivered" : "failed";
     this.metrics.count("snapshots_sent_total", { peer, result });

@@ -12,6 +12,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { blockedPollMs, type Preparation } from "./preparation.ts";
 import { proposeEntries } from "./proposals.ts";
+import { TimerBrake, type TimerWatch } from "./timer-brake.ts";
 
 /**
  * Long work is divided into many timer commands, and requests are served in between. A workerd process that runs all
@@ -27,6 +28,7 @@ const lateMs = 5;
 
 export class StateMachineTimerSource {
   private readonly raft: Raft;
+  private readonly brake: TimerBrake | undefined;
   private isTold = false;
   private nowMs = 0;
   /**
@@ -41,8 +43,10 @@ export class StateMachineTimerSource {
   /** The cluster time from which a pause that has ended late is no longer repeated. */
   private lastPauseMs = Number.NEGATIVE_INFINITY;
 
-  constructor(raft: Raft) {
+  /** @param watch only for a user's state machine */
+  constructor(raft: Raft, watch?: TimerWatch) {
     this.raft = raft;
+    this.brake = watch && new TimerBrake(watch);
   }
 
   /** Called when the state may have changed. */
@@ -56,6 +60,7 @@ export class StateMachineTimerSource {
       this.pauseTerm = term;
       this.pauseEndsMs = appliedMs + pauseMs;
       this.lastPauseMs = appliedMs + timing.heartbeatMs;
+      this.brake?.applied(appliedMs);
     }
     this.proposed = null;
   }
@@ -72,7 +77,8 @@ export class StateMachineTimerSource {
       this.pauseEndsMs = Number.NEGATIVE_INFINITY;
       this.lastPauseMs = Number.NEGATIVE_INFINITY;
     }
-    const timerMs = machine.timerCommand === undefined ? null : (machine.nextTimerMs?.() ?? null);
+    const dueMs = machine.timerCommand === undefined ? null : (machine.nextTimerMs?.() ?? null);
+    const timerMs = dueMs === null ? null : (this.brake?.delayed(dueMs) ?? dueMs);
     // Only a command that is due again at once needs a pause.
     if (timerMs === null || timerMs > this.pauseEndsMs) this.lastPauseMs = Number.NEGATIVE_INFINITY;
     const leaseEndMs = machine.nextLeaseEndMs === undefined ? timerMs : machine.nextLeaseEndMs();
@@ -109,6 +115,8 @@ export class StateMachineTimerSource {
     if (command === undefined) return;
     const [entries = []] = preparation.entriesFor("timer", [command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));
-    if (proposal.accepted) this.proposed = proposal;
+    if (!proposal.accepted) return;
+    this.proposed = proposal;
+    this.brake?.proposed(machine.nextTimerMs?.() ?? null);
   }
 }
