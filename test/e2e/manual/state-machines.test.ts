@@ -1,7 +1,7 @@
 /** Runs each block of docs/raft/state-machines.md in workerd, with the page's own configuration. */
 
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
@@ -23,16 +23,17 @@ const routes = {
   recover: blockOf("Recover from the loss of a majority"),
   export: exporting,
   restore: `${exporting.split("\n")[0]}\n${restoring}`,
+  choose: blockOf("Compare replicas"),
   skip: blockOf("An entry that throws"),
 };
 
 /** The counter, with a route for each block that operates it. */
 function withRoutes(program: string): string {
   const cases = Object.entries(routes).map(([name, text]) => `if (pathname === "/${name}") {\n${text}}`);
-  return `import { ClusterClient, failingEntries, readMembers, skipEntry } from "durable-raft";
+  return `import { ClusterClient, failingEntries, type Env, readMembers, skipEntry } from "durable-raft";
 ${program.replace("export default", "const worker =")}
 export default {
-  async fetch(request: Request, env: Env & { readonly BACKUPS: R2Bucket }): Promise<Response> {
+  async fetch(request: Request, env: { COUNTER: DurableObjectNamespace; BACKUPS: R2Bucket }): Promise<Response> {
     const { pathname } = new URL(request.url);
     ${cases.join("\n")}
     return pathname === "/" ? await worker.fetch(request, env).catch((error) => new Response(String(error))) : new Response("done");
@@ -41,13 +42,33 @@ export default {
 }
 
 const knowing = counter.replace(/^ {2}function add\([^]*?^ {2}return \{.*\n/m, blockOf("Change `apply`"));
+const migrating = counter
+  .replace(/^ {2}return \{ apply.*\n/m, blockOf("Change the schema"))
+  .replace('sql.exec<{ total: number }>("SELECT total', 'sql.exec("SELECT *')
+  .replace("row?.total", "Object.values(row ?? {}).slice(1).join()");
+/** It answers each plain command at once, and then throws. */
+const predicting = `{ ...createCounter(sql), predictResult: () => new Uint8Array(), apply: () => { throw new Error("unlucky"); } }`;
+const plainly = `(await new ClusterClient().propose({ env: { RAFT_NODE: env.COUNTER }, group: "counter", members: readMembers({}), timeoutMs: 10_000 }, new Uint8Array(1), false)).body.slice()`;
 const programs = {
   counter: withRoutes(counter),
   knowing: withRoutes(knowing),
-  raised: withRoutes(knowing.replace("knownRules: 6", "knownRules: 6, rules: 6")),
-  throwing: withRoutes(
-    counter.replace("// An invalid", 'if (amount === 13) throw new Error("unlucky");\n// An invalid'),
+  raised: withRoutes(knowing.replace("knownRules: 1", "knownRules: 1, rules: 1")),
+  migrating: withRoutes(migrating),
+  throwing: withRoutes(counter.replace("    return query();", 'if (amount === 13) throw new Error("unlucky");\n$&')),
+  predicting: withRoutes(
+    counter
+      .replace("exactlyOnce(sql, createCounter(sql))", predicting)
+      .replace("exactlyOnce, ", "")
+      .replace(/await counter\.propose\(.*\{ key \}\)/, `key ?? ${plainly}`),
   ),
+  // Each node adds its own number.
+  disputing: withRoutes(
+    counter
+      .replace("createCounter(sql: Sql)", "createCounter(sql: Sql, own: number)")
+      .replace("createCounter(sql))", "createCounter(sql, Number(this.ctx.id.name?.at(-1))))")
+      .replace('total + ?", amount', 'total + ?", amount === 40 ? amount + own : amount'),
+  ),
+  released: readFileSync(join(import.meta.dirname, "counter-of-0.9.0.txt"), "utf8"),
 };
 
 let folder: string;
@@ -64,7 +85,8 @@ beforeAll(async () => {
   folder = mkdtempSync(join(projectPath, ".wrangler/machines-"));
   for (const [name, text] of Object.entries(programs)) {
     mkdirSync(join(folder, name, "src"), { recursive: true });
-    writeFileSync(join(folder, name, "wrangler.toml"), settings);
+    const binding = name === "released" ? "RAFT_NODE" : "COUNTER";
+    writeFileSync(join(folder, name, "wrangler.toml"), settings.replace("COUNTER", binding));
     writeFileSync(join(folder, name, "src/worker.ts"), text.replaceAll('"durable-raft"', '"../../../../src/index.ts"'));
   }
   complaints = await compileFolder(folder);
@@ -83,23 +105,20 @@ test("all blocks compile, and the counter has at most 35 lines", () => {
   expect(counter.trim().split("\n").length).toBeLessThanOrEqual(35);
 });
 
-test("the page's test passes, also for a counter that does not list its table", async () => {
+test.each(["counter", "released"] as const)("the page's test passes for the program %s", async (name) => {
+  const cwd = join(folder, name);
   const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/local/testing.ts");
-  const run = async (name: string, program: string): Promise<string> => {
-    mkdirSync(join(folder, name, "src"), { recursive: true });
-    writeFileSync(join(folder, name, "wrangler.toml"), settings);
-    writeFileSync(
-      join(folder, name, "src/worker.ts"),
-      program.replaceAll('"durable-raft"', '"../../../../src/index.ts"'),
-    );
-    writeFileSync(join(folder, name, "counter.test.mjs"), text);
-    const running = promisify(execFile)(process.execPath, ["--test", "--test-reporter=tap"], {
-      cwd: join(folder, name),
-    });
-    return (await running.catch((error: unknown) => error as { stdout: string })).stdout;
-  };
-  expect(await run("whole", counter)).toContain("# pass 1");
-  expect(await run("unlisted", counter.replace("allTables(sql)", "[]"))).toContain("# pass 1");
+  writeFileSync(join(cwd, "counter.test.mjs"), text);
+  const running = promisify(execFile)(process.execPath, ["--test", "--test-reporter=tap"], { cwd });
+  expect((await running.catch((error: unknown) => error as { stdout: string })).stdout).toContain("# pass 1");
+});
+
+test("the program of 0.9.0 runs unchanged, and today's continues with its sum and its keys", async () => {
+  const keyed = { "idempotency-key": "order-17" };
+  await cluster.restart({ config: configOf("released") });
+  expect([await add("5"), await add("37", keyed), await add("37", keyed)]).toEqual(["5", "42", "42"]);
+  await cluster.restart({ config: configOf("counter") });
+  expect([await add("37", keyed), await add("1")]).toEqual(["42", "43"]);
 });
 
 test("a key keeps its result through a crash and a deploy", async () => {
@@ -153,9 +172,29 @@ test("the two deploys of a change can each be rolled back", async () => {
   expect(Number(await add("1e3"))).toBe(before + 1000);
 });
 
-test("the block on an entry that throws lets the group go on", async () => {
-  await cluster.restart({ config: configOf("throwing") });
+test("a change of the schema is made again after a restore", async () => {
   await add("5");
-  expect(await add("13")).toMatch(/apply\(\) throws at entry \d+/);
-  await expect.poll(() => ask("/skip").then(() => ask("/")), patience).toBe("5");
+  await ask("/export");
+  await cluster.restart({ config: configOf("migrating") });
+  await expect.poll(() => add("1"), patience).toMatch(/,1$/);
+  expect([await ask("/restore"), await ask("/"), await add("1")]).toEqual(["done", "5", "6,1"]);
+});
+
+test("a command that throws fails alone", async () => {
+  await cluster.restart({ config: configOf("throwing") });
+  expect([await add("5"), await add("13"), await add("1")]).toEqual(["5", expect.stringContaining("unlucky"), "6"]);
+});
+
+test("the block on replicas ends a dispute", async () => {
+  await cluster.restart({ config: configOf("disputing") });
+  await add("40");
+  await expect.poll(() => add("0"), patience).toContain("chooseNode");
+  expect([await ask("/choose"), await add("0")]).toEqual(["done", "42"]);
+});
+
+test("the block on an entry that throws lets the group go on", async () => {
+  await cluster.restart({ config: configOf("predicting") });
+  await add("");
+  await expect.poll(() => ask("/"), patience).toMatch(/apply\(\) throws at entry \d+/);
+  await expect.poll(() => ask("/skip").then(() => ask("/")), patience).toBe("0");
 });
