@@ -6,6 +6,7 @@
  * disk. So this class restarts the node after an error that other nodes may not get.
  */
 
+import { keptResultsTable } from "../../sql/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../state-machine.ts";
 import { messageOf } from "./refusals.ts";
@@ -42,7 +43,7 @@ const commonError = /constraint failed|SQLITE_CONSTRAINT|syntax error|no such |a
 export class RefusedUse extends Error {}
 
 export class MachineSql {
-  /** By all statements of the state machine. */
+  /** By the state machine, without the results that `exactlyOnce` keeps. */
   rowsWritten = 0;
   private readonly tables: MachineTables;
   private readonly abort: (reason: string) => void;
@@ -68,7 +69,7 @@ export class MachineSql {
       const cursor = meetsCut
         ? tables.writeBesideCut<Row>(statement, tokens, bindings)
         : tables.sql.exec<Row>(statement, ...bindings);
-      this.rowsWritten += cursor.rowsWritten;
+      if (!statement.includes(keptResultsTable)) this.rowsWritten += cursor.rowsWritten;
       return cursor;
     } catch (error) {
       const reason = messageOf(error);
