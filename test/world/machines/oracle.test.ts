@@ -8,11 +8,8 @@ import { type EpisodeName, episodes } from "./episodes.ts";
 import { Oracle } from "./oracle.ts";
 import { inScene } from "./scene.ts";
 
-/** The draws that the library does not pass yet. */
-const pending: readonly (TraitName | EpisodeName)[] = [];
-
-const allTraits = (Object.keys(traits) as TraitName[]).filter((name) => !pending.includes(name));
-const allEpisodes = (Object.keys(episodes) as EpisodeName[]).filter((name) => !pending.includes(name));
+const allTraits = Object.keys(traits) as TraitName[];
+const allEpisodes = Object.keys(episodes) as EpisodeName[];
 
 function play(seed: number, names: readonly TraitName[], story: readonly EpisodeName[]): Promise<void> {
   const oracle = new Oracle(seed, new DrawnMachine(names));
@@ -42,14 +39,8 @@ test.each(seeds({ share: 2, all: 120 }))("each node holds what a plain database 
   play(seed, drawTraits(Math.ceil(seed / 2), seed % 2), drawStory(seed)),
 );
 
-test.each(seeds({ share: 1, all: 30 }))(
-  "the same holds for plain commands with predicted results (seed %i)",
-  (seed) => {
-    // Only `exactlyOnce` guards a command against these.
-    const unguarded: readonly TraitName[] = ["time and chance", "commands that throw"];
-    const names = drawTraits(seed, 0).filter((name) => !unguarded.includes(name));
-    return play(seed, [...names, "predicted results"], drawStory(seed));
-  },
+test.each(seeds({ share: 1, all: 30 }))("the same holds for plain commands with predicted results (seed %i)", (seed) =>
+  play(seed, [...drawTraits(seed, 0), "predicted results"], drawStory(seed)),
 );
 
 test.runIf(isLong).each(allTraits)("the same holds for a machine with only %s", (name) => play(1, [name], allEpisodes));
