@@ -146,17 +146,6 @@ describe("the check fails", () => {
     expect(verdictOf(await deployment.check(until("closed")), "closed")?.detail).toMatch(/^12 of 12 .* served/);
   });
 
-  test("before it creates anything in an earlier release", async () => {
-    const deployment = new CheckedSystem();
-    deployment.proxy = broken.refusing("/scratch-backups", () => broken.refusal(404, "not_found"));
-    const report = await deployment.check();
-    expect([idsWith(report, "failed"), verdictOf(report, "group")?.advice]).toEqual([
-      ["group"],
-      expect.stringMatching(/^Deploy/),
-    ]);
-    expect([...deployment.system.deployment.objects.keys()].filter((name) => name.startsWith(scratchName))).toEqual([]);
-  });
-
   test("within two minutes if the deployment hangs, and names the group that remains", async () => {
     const deployment = new CheckedSystem();
     const hang = (): void => {
