@@ -187,8 +187,9 @@ export function varyingCalls(tokens: readonly Token[]): readonly string[] {
   const varies = ({ key, value }: Token, at: number): boolean => {
     if (/^current_(?:date|time|timestamp)$/.test(key)) return tokens[at - 1]?.key !== ".";
     if (tokens[at + 1]?.key !== "(") return false;
-    if (!callsDate(tokens, at))
+    if (!callsDate(tokens, at)) {
       return withoutArguments.has(value) ? tokens[at + 2]?.key === ")" : value === "randomblob";
+    }
     const times = timesOf(tokens, at);
     return times.length === 0 || times.some(isNow);
   };

@@ -83,6 +83,11 @@ export class GuardedSql {
     throw error;
   }
 
+  /** Throws the refusal that the state machine has caught, if there is one. */
+  throwRefusal(): void {
+    if (this.refusal !== null) throw this.refusal;
+  }
+
   /** Ends the writes whose rows the state machine has not read. SQLite can't commit beside them. */
   finish(): void {
     for (const cursor of this.unfinished.splice(0)) cursor.toArray();
@@ -139,8 +144,8 @@ export class GuardedSql {
     try {
       this.storage.transactionSync(() => undefined);
       return false;
-    } catch (later) {
-      return messageOf(later) === messageOf(error);
+    } catch (error_) {
+      return messageOf(error_) === messageOf(error);
     }
   }
 
@@ -172,7 +177,9 @@ export class GuardedSql {
     if (program === null) return;
     for (const name of kept) {
       const named = tokens.filter(({ value }, at) => value === name && tokens[at + 1]?.key === "(").length;
-      const called = program.filter(({ opcode, p4 }) => opcode === "Function" && String(p4).startsWith(`${name}(`));
+      const called = program.filter(
+        ({ opcode, p4 }) => opcode === "Function" && typeof p4 === "string" && p4.startsWith(`${name}(`),
+      );
       if (called.length > named) this.refuseCall(name, "A default, trigger or view");
     }
     this.harmless.set(text, true);
