@@ -257,11 +257,11 @@ export const episodes = {
     if (!oracle.machine.isWrapped) return;
     const [command, key] = [oracle.command(plain), `key ${oracle.scene.nowMs}`];
     const first = await oracle.send(command, { key });
-    for (const bytes of [100_000, 10_000, 2000, 0]) {
-      let told = first;
-      while (!(told instanceof Error))
-        told = await oracle.send(oracle.command({ ...plain, ballast: ".".repeat(bytes) }));
-      expect(told).toMatchObject({ code: "store_full", ambiguous: false });
+    let told = first;
+    const filling = { statements: ["INSERT INTO ballast VALUES (?, zeroblob(100000))"] };
+    while (!(told instanceof Error)) told = await oracle.send(oracle.command(filling));
+    for (const refused of [told, await oracle.send(oracle.command(plain))]) {
+      expect(refused).toMatchObject({ code: "store_full", ambiguous: false });
     }
     expect(await oracle.repeat(command, { key })).toEqual(first);
     const freeing = oracle.command({ statements: ["DELETE FROM ballast"] });
