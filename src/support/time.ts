@@ -87,21 +87,22 @@ export class Deadline {
   }
 }
 
-/** Counts the attempts of one loop for `backoffMs`. */
+/** The pauses of one loop, by `backoffMs`. */
 export class Backoff {
   private readonly firstMs: number;
   private readonly maxMs: number;
-  private retries = 0;
+  private currentMs: number;
 
   constructor(firstMs: number, maxMs: number) {
     this.firstMs = firstMs;
     this.maxMs = maxMs;
+    this.currentMs = firstMs;
   }
 
-  /** Returns the next pause. It doubles only while it is below `maxMs`, so a limit that rises causes no jump. */
+  /** Returns the next pause. `maxMs` limits the one after it, so a limit that rises lets the pauses double from there. */
   nextMs(maxMs = this.maxMs): number {
-    const pauseMs = backoffMs(this.retries, this.firstMs, maxMs);
-    if (this.firstMs * 2 ** this.retries < maxMs) this.retries += 1;
+    const pauseMs = backoffMs(0, this.currentMs, Number.POSITIVE_INFINITY);
+    this.currentMs = Math.min(maxMs, this.currentMs * 2);
     return pauseMs;
   }
 
@@ -111,7 +112,7 @@ export class Backoff {
   }
 
   reset(): void {
-    this.retries = 0;
+    this.currentMs = this.firstMs;
   }
 }
 
