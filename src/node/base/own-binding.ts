@@ -12,7 +12,8 @@ export function withOwnBinding(id: DurableObjectId, env: Env): Env {
   const given: unknown = env.RAFT_NODE;
   // A subclass has wrapped the binding, as a local cluster does.
   if (typeof given === "object" && !isNamespace(given)) return env;
-  const own = [given, ...Object.values(env)].find((binding) => isNamespace(binding) && hasId(binding, id));
+  const bindings: readonly unknown[] = [given, ...Object.values<unknown>({ ...env })];
+  const own = bindings.find((binding) => isNamespace(binding) && hasId(binding, id));
   return own === undefined || own === given ? env : { ...env, RAFT_NODE: own as DurableObjectNamespace };
 }
 

@@ -1,8 +1,10 @@
 /** The episodes of the oracle's stories, each of which is followed by a `check`. */
 
+// oxlint-disable vitest/no-standalone-expect -- tests call them
+
 import { expect } from "vitest";
 import { concatenate } from "../../../src/bytes/records.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError, returning } from "../../../src/cluster/base/errors.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import type { ObjectNode } from "../../../src/replicated/caller/admin.ts";
 import type { Rule } from "../../system/network.ts";
@@ -78,7 +80,7 @@ async function interruptRestore(oracle: Oracle, fault: Rule, isRepeated: boolean
   const backup = await backUp(oracle);
   const isAlone = (id: string): boolean => scene.node(id).node?.membership.members.length === 1;
   scene.network.rules.add((passage) => (oracle.ids.some(isAlone) ? fault(passage) : null));
-  const error = await restore(oracle, backup).catch((thrown: unknown) => thrown as ApiError);
+  const error = await restore(oracle, backup).catch(returning());
   expect(error).toBeInstanceOf(ApiError);
   const { message } = error!;
   await scene.pass(30_000);
@@ -91,7 +93,7 @@ async function interruptRestore(oracle: Oracle, fault: Rule, isRepeated: boolean
   const [, nodes] = /setNodes\((\[.*\])\)/.exec(message) ?? [];
   if (isRepeated || message.includes("Repeat the restore")) {
     await oracle.admin((admin) => admin.restore(backup.file, confirmed));
-  } else if (nodes !== undefined) await oracle.admin((admin) => admin.setNodes(JSON.parse(nodes)));
+  } else if (nodes !== undefined) await oracle.admin((admin) => admin.setNodes(JSON.parse(nodes) as ObjectNode[]));
 }
 
 export const episodes = {

@@ -1,5 +1,7 @@
 /** Tests that each node of a drawn state machine holds what a plain SQLite database holds, after drawn stories. */
 
+// oxlint-disable vitest/expect-expect -- the oracle asserts
+
 import { test } from "vitest";
 import { Random } from "../../sim/random.ts";
 import { isLong, seeds } from "../../support/extent.ts";
