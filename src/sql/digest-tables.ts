@@ -123,7 +123,7 @@ export function readAllShapes(sql: Sql, tables: readonly string[]): readonly Sha
   return tables.toSorted().flatMap((table) => {
     const [keyed] = readShapes(sql, [table]);
     if (keyed !== undefined) return keyed;
-    if (readSchema(sql, table).length === 0) return [];
+    if (!readSchema(sql, table).some(({ type }) => type === "table")) return [];
     const { key, columns } = readShape(sql, table);
     return { table, key, columns: [...key, ...columns.slice(1).toSorted()].slice(0, maxColumns) };
   });
