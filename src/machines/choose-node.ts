@@ -18,7 +18,7 @@ const msPerByte = 0.002;
 
 export async function chooseNode(target: Target, chosen: string): Promise<void> {
   const { members, store } = await requireVoter(target, chosen).catch(explaining("No node was chosen."));
-  const stepMs = target.timeoutMs + msPerByte * (store?.bytes ?? 0);
+  const stepMs = target.timeoutMs + msPerByte * store.bytes;
   const replaceAll = async (): Promise<void> => {
     const others = members.map(({ id }) => id).filter((id) => id !== chosen);
     const statuses = await Promise.all(others.map((id) => patientStatusOf(target, id).catch(returning())));
