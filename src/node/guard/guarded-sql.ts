@@ -47,6 +47,7 @@ interface Reading {
 
 const readings = new WeakMap<object, Reading>();
 const maxExplained = 256;
+let explained = 0;
 const conflict = /(?:UNIQUE|NOT NULL|CHECK) constraint failed/;
 
 export class GuardedSql {
@@ -187,8 +188,10 @@ export class GuardedSql {
 
   /** Returns null for an invalid statement, which is going to fail with its own error. */
   private explain(text: string, bindings: Bindings): readonly SqlRow[] | null {
+    // SQLite does not compile a cached `EXPLAIN` again when the schema has changed. So each has a text of its own.
+    explained += 1;
     try {
-      return (this.inner as Sql).exec(`EXPLAIN ${text}`, ...bindings).toArray();
+      return (this.inner as Sql).exec(`EXPLAIN /* ${explained} */ ${text}`, ...bindings).toArray();
     } catch {
       return null;
     }
