@@ -45,7 +45,7 @@ export class SimulatedSystem {
       RAFT_MEMBERS: members,
       RAFT_PROFILE: "simulated",
       RAFT_TIMINGS: { simulated: timing },
-      ...(format && { RAFT_FORMAT: format }),
+      ...(format !== undefined && { RAFT_FORMAT: format }),
       ...(repair !== undefined && { RAFT_REPAIR: repair ?? undefined }),
     };
     this.deployment = new Deployment({ seed, timeline, network, vars, commitMs });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import type { KeyValueMachine } from "../../../src/kv/machine.ts";
 import type { CommandBody } from "../../../src/kv/model.ts";
 import { Random } from "../../sim/random.ts";
 import { TestStore, tinyIndex } from "../store/harness.ts";

@@ -108,9 +108,9 @@ test.each(Array.from({ length: extent({ share: 2, all: 10 }) }, (_, at) => at + 
         const position = () => valueAt(site, "n1", "SELECT position FROM kv_conversion");
         const [before, { random }] = [position(), site];
         expect(before).toBeGreaterThan(0);
-        let isBusy = true;
+        const load = new AbortController();
         const busy = (async () => {
-          while (isBusy) await raft.put("busy", "");
+          while (!load.signal.aborted) await raft.put("busy", "");
         })();
         // Each key is replaced at about the time of its expiry, which can leave a timer command without its cause.
         for (let key = 0; key < 30; key += 1) {
@@ -123,7 +123,7 @@ test.each(Array.from({ length: extent({ share: 2, all: 10 }) }, (_, at) => at + 
         await raft.put("ending", "", { ttlMs: 1000 });
         await site.sleep(5000);
         expect(await raft.get("ending")).toBeNull();
-        isBusy = false;
+        load.abort();
         await busy;
         expect(position()).toBe(before);
         nodeOf(site, "n3").isDown = false;

@@ -7,7 +7,7 @@
 
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
-import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
+import { connect, type Fetch, type RaftClient, type RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { extent } from "../../support/extent.ts";
@@ -46,7 +46,7 @@ async function duringDeploy<Result>(
       random.shuffle(["n1", "n2", "n3"]).map((id) => [id, nodeClass] as const),
     );
     const results = await every(world, atRandom(world, 10), calls, (at) => {
-      const [id, nodeClass] = (at % 12 === 11 && deploys.shift()) || [];
+      const [id, nodeClass] = at % 12 === 11 ? (deploys.shift() ?? []) : [];
       if (id !== undefined) Object.assign(world.object(`default/${id}`), { nodeClass }).crash();
       return call(raft, at, world);
     });
@@ -96,7 +96,7 @@ describe.each(["0.8", undefined].flatMap((format) => seeds.map((seed) => [format
         (raft, _, world) =>
           raft
             .withPermit("gpu", { slots: 2, waitMs: 0 }, () => hold(world))
-            .catch(({ code }: { code: string }) => code),
+            .catch((error: unknown) => (error as RaftError).code),
         async (results, raft) => {
           expect(new Set(results)).toEqual(new Set([1, 2, "lock_held"]));
           expect((await raft.list({ prefix: "_raft/gpu/" })).entries).toEqual([]);
