@@ -44,7 +44,7 @@ export interface TestClusterOptions {
   readonly network?: boolean;
   /** The port of 127.0.0.1 to listen on; by default a free one. */
   readonly port?: number;
-  /** Receives each line that the Worker and the nodes log. Without it, only `start_failed` and `timer_stuck` are printed. */
+  /** Receives each line that the Worker and the nodes log. Without it, only `start_failed`, `timer_stuck` and `write_refused` are printed. */
   readonly onLog?: (line: string) => void;
 }
 
@@ -182,7 +182,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
 
 /** The default for `onLog`. These lines name a slip in a state machine, which a failed assertion does not. */
 function printSlips(line: string): void {
-  if (/"event":"(?:start_failed|timer_stuck)"/.test(line)) print(line);
+  if (/"event":"(?:start_failed|timer_stuck|write_refused)"/.test(line)) print(line);
 }
 
 /** Throws if the Worker does not compile. */

@@ -15,6 +15,7 @@ import {
   type Statement,
   varyingCalls,
   withoutClock,
+  writtenPosition,
 } from "../../sql/statement.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
@@ -56,6 +57,7 @@ export class GuardedSql {
   refusal: Error | null = null;
   isExecuting = false;
   private readonly storage: Pick<DurableObjectStorage, "transactionSync">;
+  private report: ((reason: string) => void) | null;
   private inner: Sql | null = null;
   /** The cursors of writes, whose statements are active until their last row is read. */
   private readonly unfinished: SqlCursor<SqlRow>[] = [];
@@ -64,8 +66,10 @@ export class GuardedSql {
   /** The statements that were found to reach none of them. */
   private readonly harmless = new BoundedMap<string, true>(maxExplained);
 
-  constructor(storage: Pick<DurableObjectStorage, "transactionSync">) {
+  /** @param report gets the first refused write, whose error a promise may swallow */
+  constructor(storage: Pick<DurableObjectStorage, "transactionSync">, report: (reason: string) => void) {
     this.storage = storage;
+    this.report = report;
   }
 
   /** What `createStateMachine` receives. */
@@ -98,6 +102,10 @@ export class GuardedSql {
     const reading = readingOf(text);
     const { mayWrite, isRepeated } = this.rights;
     if (reading.writes && !mayWrite) {
+      this.report?.(
+        `A write in a read, or after apply() has returned, as behind an await, is refused: ${headOf(reading)}`,
+      );
+      this.report = null;
       this.refuse(
         "Only apply() and createStateMachine() may write, because no other node would repeat this write. Propose a command.",
       );
@@ -205,6 +213,12 @@ export class GuardedSql {
         : ["the clock", "Bind the value of Date.now()"];
     return this.refuse(`${subject} uses ${name} in apply(), but ${source} differs between the nodes. ${advice}.`);
   }
+}
+
+/** The first write up to the name of its table. Its values are left out of the log. */
+function headOf({ statements }: Reading): string {
+  const { text, tokens } = statements.find(({ kind }) => kind !== "read") as Statement;
+  return text.slice(0, tokens[Math.max(writtenPosition(tokens), 0)]?.end);
 }
 
 function readingOf(text: string): Reading {
