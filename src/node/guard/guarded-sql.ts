@@ -117,7 +117,7 @@ export class GuardedSql {
     }
     const [call] = reading.calls;
     if (call !== undefined) this.refuseCall(call, "A statement");
-    const kept = (this.kept ??= this.readKept());
+    const kept = (this.kept ??= readKept(this.inner as Sql));
     for (const name of reading.keeps) kept.add(name);
     if (kept.size === 0) return this.repeat(text, reading, bindings);
     const { statements } = reading;
@@ -172,37 +172,11 @@ export class GuardedSql {
     }
   }
 
-  private readKept(): Set<string> {
-    const select = "SELECT sql FROM sqlite_schema WHERE type != 'index' AND name NOT GLOB 'raft_*' AND sql NOT NULL";
-    const entries = (this.inner as Sql).exec<{ sql: string }>(select).toArray();
-    return new Set(entries.flatMap(({ sql }) => varyingCalls(tokensOf(sql))));
-  }
-
-  /** Refuses a statement whose program calls one of these functions more often than its own text does. */
   private refuseKept(statement: Statement, kept: ReadonlySet<string>, bindings: Bindings): void {
-    const { text, tokens } = statement;
-    if (!computes(statement) || tokens[0]?.key === "explain" || this.harmless.has(text)) return;
-    const program = this.explain(text, bindings);
-    if (program === null) return;
-    for (const name of kept) {
-      const named = tokens.filter(({ value }, at) => value === name && tokens[at + 1]?.key === "(").length;
-      const called = program.filter(
-        ({ opcode, p4 }) => opcode === "Function" && typeof p4 === "string" && p4.startsWith(`${name}(`),
-      );
-      if (called.length > named) this.refuseCall(name, "A default, trigger or view");
-    }
-    this.harmless.set(text, true);
-  }
-
-  /** Returns null for an invalid statement, which is going to fail with its own error. */
-  private explain(text: string, bindings: Bindings): readonly SqlRow[] | null {
-    // SQLite does not compile a cached `EXPLAIN` again when the schema has changed. So each has a text of its own.
-    explained += 1;
-    try {
-      return (this.inner as Sql).exec(`EXPLAIN /* ${explained} */ ${text}`, ...bindings).toArray();
-    } catch {
-      return null;
-    }
+    if (this.harmless.has(statement.text)) return;
+    const name = reachedBy(this.inner as Sql, statement, kept, bindings);
+    if (typeof name === "string") this.refuseCall(name, "A default, trigger or view");
+    if (name === null) this.harmless.set(statement.text, true);
   }
 
   private refuseCall(name: string, subject: string): never {
@@ -212,6 +186,59 @@ export class GuardedSql {
         ? ["the past of its node", "Read what a statement has written with RETURNING"]
         : ["the clock", "Bind the value of Date.now()"];
     return this.refuse(`${subject} uses ${name} in apply(), but ${source} differs between the nodes. ${advice}.`);
+  }
+}
+
+/** Whether the writes of a text read the clock or chance, also through a definition. */
+export function writesVarying(sql: Sql, text: string, bindings: Bindings): boolean {
+  const varies = (name: string): boolean => name !== "last_insert_rowid";
+  const kept = new Set([...readKept(sql)].filter(varies));
+  return readStatements(text).some((statement, at, { length }) => {
+    const { kind, tokens } = statement;
+    const values = at === length - 1 ? bindings : [];
+    if (kind !== "write") return false;
+    if (varyingCalls(tokens).some(varies) || (hasDates(tokens) && values.some(meansNow))) return true;
+    return kept.size > 0 && typeof reachedBy(sql, statement, kept, values) === "string";
+  });
+}
+
+function readKept(sql: Sql): Set<string> {
+  const select = "SELECT sql FROM sqlite_schema WHERE type != 'index' AND name NOT GLOB 'raft_*' AND sql NOT NULL";
+  const entries = sql.exec<{ sql: string }>(select).toArray();
+  return new Set(entries.flatMap((entry) => varyingCalls(tokensOf(entry.sql))));
+}
+
+/**
+ * Returns one of these functions that the statement's program calls more often than its own text does, or null.
+ * Returns undefined if it has no such program.
+ */
+function reachedBy(
+  sql: Sql,
+  statement: Statement,
+  kept: ReadonlySet<string>,
+  bindings: Bindings,
+): string | null | undefined {
+  const { text, tokens } = statement;
+  const program = computes(statement) && tokens[0]?.key !== "explain" ? explain(sql, text, bindings) : null;
+  if (program === null) return undefined;
+  for (const name of kept) {
+    const named = tokens.filter(({ value }, at) => value === name && tokens[at + 1]?.key === "(").length;
+    const called = program.filter(
+      ({ opcode, p4 }) => opcode === "Function" && typeof p4 === "string" && p4.startsWith(`${name}(`),
+    );
+    if (called.length > named) return name;
+  }
+  return null;
+}
+
+/** Returns null for an invalid statement, which is going to fail with its own error. */
+function explain(sql: Sql, text: string, bindings: Bindings): readonly SqlRow[] | null {
+  // SQLite does not compile a cached `EXPLAIN` again when the schema has changed. So each has a text of its own.
+  explained += 1;
+  try {
+    return sql.exec(`EXPLAIN /* ${explained} */ ${text}`, ...bindings).toArray();
+  } catch {
+    return null;
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * Each node starts at its own position in the log, and as often as it is evicted. So a start may write rows only together
  * with a change of the definitions, which happens once. Otherwise `INSERT OR IGNORE` of a first row would bring that row back
- * on one node, after a command has deleted it.
+ * on one node, after a command has deleted it. Those rows must not depend on the clock or on chance.
  */
 
 import { definitionChanges } from "../../sql/definition-changes.ts";
@@ -13,6 +13,8 @@ import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
 import type { Bindings } from "../base/machine-sql.ts";
+import { writesVarying } from "../guard/guarded-sql.ts";
+import type { StartWorld } from "../guard/machine-guard.ts";
 import type { StateRecord } from "./state-record.ts";
 
 export interface StartHost {
@@ -24,6 +26,10 @@ export interface StartHost {
   transaction(work: () => void): void;
 }
 
+export type CreateMachine = (sql: Sql, world: StartWorld) => StateMachine;
+
+/** 400 days, an hour, a minute, a second and a millisecond, so that each part of a date is another one. */
+const trialAheadMs = 400 * 86_400_000 + 3_661_001;
 const writing = /\b(?:into|update|delete)\b/i;
 /** Bounds the text of the record, which a node reads at each start. */
 const maxRemembered = 1000;
@@ -38,6 +44,8 @@ export class MachineStart {
   private readonly writes = new Set<string>();
   /** The statements that have changed rows, by their hashes. */
   private readonly changes = new Map<string, string>();
+  /** Whether each of those texts reads the clock or chance. */
+  private readonly varying = new Map<string, boolean>();
   private skipped: ReadonlySet<string> = new Set();
   private readonly dropped = new Set<string>();
   private hasEnded = false;
@@ -55,7 +63,7 @@ export class MachineStart {
    *
    * @throws if it changes rows in a new way and changes no definition, because the program expects that to take effect
    */
-  run(create: (sql: Sql) => StateMachine): StateMachine {
+  run(create: CreateMachine): StateMachine {
     const known = this.record?.startWrites;
     const isComplete = known !== undefined && known.length < maxRemembered;
     let machine = this.attempt(create);
@@ -77,14 +85,37 @@ export class MachineStart {
     return [...new Set([...(this.record?.startWrites ?? []), ...this.writes])].slice(-maxRemembered);
   }
 
-  /** Returns null, and undoes the start, if it has changed rows and no definition. */
-  private attempt(create: (sql: Sql) => StateMachine): StateMachine | null {
+  /**
+   * Returns null, and undoes the start, if it has changed rows and no definition.
+   *
+   * A start may read the clock for other things than its rows, such as a log line. To find out, it is tried at another time.
+   */
+  private attempt(create: CreateMachine): StateMachine | null {
+    let isInDoubt = false;
+    const machine = this.tryAt(0, create, ({ isRead }) => {
+      if (this.changes.size > 0 && !this.hasDefined) return false;
+      for (const [text, varies] of this.varying) if (varies) throw varyingRows(text);
+      isInDoubt = isRead && this.changes.size > 0;
+      return !isInDoubt;
+    });
+    if (!isInDoubt) return machine;
+    const changes = new Map(this.changes);
+    this.tryAt(trialAheadMs, create, () => false);
+    for (const [hash, text] of changes) if (!this.changes.has(hash)) throw varyingRows(text);
+    return this.tryAt(0, create, () => true);
+  }
+
+  /** Runs the start, and undoes it unless `keeps` returns true. */
+  private tryAt(aheadMs: number, create: CreateMachine, keeps: (world: StartWorld) => boolean): StateMachine | null {
     let machine: StateMachine | null = null;
+    const world = { aheadMs, isRead: false };
     this.changes.clear();
+    this.varying.clear();
+    this.dropped.clear();
     try {
       this.host.transaction(() => {
-        machine = create({ exec: (text, ...bindings) => this.exec(text, bindings) });
-        if (this.changes.size > 0 && !this.hasDefined) throw undo;
+        machine = create({ exec: (text, ...bindings) => this.exec(text, bindings) }, world);
+        if (!keeps(world)) throw undo;
       });
       return machine;
     } catch (error) {
@@ -109,7 +140,9 @@ export class MachineStart {
     const before = total();
     const cursor = machineSql.exec<Row>(text, ...bindings);
     this.writes.add(hash);
-    if (total() !== before) this.changes.set(hash, text);
+    if (total() === before) return cursor;
+    this.changes.set(hash, text);
+    if (!this.varying.has(text)) this.varying.set(text, writesVarying(sql, text, bindings));
     return cursor;
   }
 
@@ -145,6 +178,12 @@ export class MachineStart {
   private isAsBefore(name: string): boolean {
     return this.existed(name) && !this.dropped.has(name);
   }
+}
+
+function varyingRows(text: string): Error {
+  return new Error(
+    `createStateMachine stores a value of the clock or of chance, which would differ between the nodes. Send a command in place of this statement: ${text}`,
+  );
 }
 
 /** Whether the text only gives commands to full-text tables, such as `INSERT INTO x (x) VALUES ('optimize')`. */
