@@ -251,7 +251,7 @@ test("during a deploy from 0.9.0 without RAFT_FORMAT, its clients can join, and 
       expect(await echo(await enterAt("as"))).toEqual(["echo"]);
       expect(await echo(relayed)).toEqual(["echo"]);
       await upgrade("room/n1");
-      expect(await echo(relayed)).toEqual([1011]);
+      expect(await echo(relayed)).toEqual([1012]);
       expect(await echo(await enterAt("us"))).toEqual(["echo"]);
     },
     { nodeClass: previous.replicate(Room) as never },
