@@ -91,7 +91,7 @@ export class MachineStart {
    * A start may read the clock for other things than its rows, such as a log line. To find out, it is tried at another time.
    */
   private attempt(create: CreateMachine): StateMachine | null {
-    let isInDoubt = false;
+    let isInDoubt = false as boolean;
     const machine = this.tryAt(0, create, ({ isRead }) => {
       if (this.changes.size > 0 && !this.hasDefined) return false;
       for (const [text, varies] of this.varying) if (varies) throw varyingRows(text);
