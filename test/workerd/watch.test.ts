@@ -162,12 +162,9 @@ describe("a WebSocket", () => {
     const socket = await openSocket(client, "watch?key=k&from=2");
     const messages = await eventually("the reason", async () => {
       const texts = socket.messages.map((text) => JSON.parse(text) as Record<string, unknown>);
-      return texts.length >= 2 ? texts : null;
+      return texts.length > 0 ? texts : null;
     });
-    expect(messages).toMatchObject([
-      { type: "canceled", reason: "compacted", compact_revision: 4 },
-      { type: "compacted", compact_revision: 4, resume_revision: 4 },
-    ]);
+    expect(messages).toMatchObject([{ type: "compacted", compact_revision: 4, resume_revision: 4 }]);
     expect(await socket.end()).toBe(1000);
   });
 });

@@ -29,7 +29,7 @@ interface EventJson {
 type MessageJson =
   | { readonly type: "created" | "progress" }
   | { readonly type: "events"; readonly events: readonly EventJson[] }
-  | { readonly type: "canceled"; readonly compact_revision: number };
+  | { readonly type: "compacted"; readonly compact_revision: number };
 
 /** Returns all changes that are in the history of a state machine. */
 export function historyOf(machine: KeyValueMachine, startRevision = 1): readonly Change[] {
@@ -57,8 +57,8 @@ export function historyOf(machine: KeyValueMachine, startRevision = 1): readonly
     machine.publish();
   }
   subscription.close();
-  const [canceled] = messages.filter((message) => message.type === "canceled");
-  if (canceled !== undefined) return historyOf(machine, canceled.compact_revision);
+  const [compacted] = messages.filter((message) => message.type === "compacted");
+  if (compacted !== undefined) return historyOf(machine, compacted.compact_revision);
   return messages.flatMap((message) => (message.type === "events" ? message.events.map(changeOf) : []));
 }
 
