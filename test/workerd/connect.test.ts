@@ -77,7 +77,7 @@ test("a public request that a Worker passes to the binding is refused", async ()
   expect(await response.json()).toMatchObject({ error: forbidden });
 });
 
-test("a missing revision or bound warns once, and the write goes on", async () => {
+test("a missing revision warns once, and a missing bound deletes nothing", async () => {
   using warned = vi.spyOn(console, "warn").mockReturnValue();
   const rpc = withProps({ group });
   await raft.put("z/1", "1", { ifRevision: undefined as never, ifAbsent: true });
@@ -85,13 +85,13 @@ test("a missing revision or bound warns once, and the write goes on", async () =
   for (const value of ["2", "3"]) {
     await raft.put("z/1", value, { ifRevision: undefined as never });
     await rpc.put("z/1", value, { ifRevision: null as never });
-    expect(await rpc.deleteMany({ start: "z/", end: undefined as never })).toMatchObject({ deleted: 1 });
   }
   expect(warned.mock.calls.flat()).toEqual([
     expect.stringContaining("`ifRevision` is undefined"),
     expect.stringContaining("`ifRevision` is null"),
-    expect.stringContaining("undefined start or end"),
   ]);
+  await expect(async () => await rpc.deleteMany({ start: "z/", end: undefined as never })).rejects.toThrow(/\bend\b/);
+  expect(await raft.getText("z/1")).toBe("3");
 });
 
 test("concurrent requests start a group, and follow its changes", async () => {
