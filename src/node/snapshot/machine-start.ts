@@ -33,7 +33,6 @@ const trialAheadMs = 400 * 86_400_000 + 3_661_001;
 const writing = /\b(?:into|update|delete)\b/i;
 /** Bounds the text of the record, which a node reads at each start. */
 const maxRemembered = 1000;
-const undo = new Error("undo");
 
 export class MachineStart {
   /** The definitions before the start. */
@@ -112,14 +111,18 @@ export class MachineStart {
     this.changes.clear();
     this.varying.clear();
     this.dropped.clear();
+    const undone: Error[] = [];
     try {
       this.host.transaction(() => {
         machine = create({ exec: (text, ...bindings) => this.exec(text, bindings) }, world);
-        if (!keeps(world)) throw undo;
+        if (keeps(world)) return;
+        const undo = new Error("undo");
+        undone.push(undo);
+        throw undo;
       });
       return machine;
     } catch (error) {
-      if (error === undo) return null;
+      if (undone.includes(error as Error)) return null;
       throw error;
     }
   }

@@ -15,6 +15,7 @@ declare const sql: import("durable-raft").Sql;
 declare const env: import("durable-raft").Env & {
   readonly BACKUPS: R2Bucket;
   readonly CART: DurableObjectNamespace<import("durable-raft").Replicated & { add(sku: string): void }>;
+  readonly COUNTER: DurableObjectNamespace;
   readonly OLD_CART: DurableObjectNamespace;
 };
 `;
