@@ -45,4 +45,6 @@ test.each(seeds({ share: 1, all: 30 }))("the same holds for plain commands with 
   play(seed, [...drawTraits(seed, 0), "predicted results"], drawStory(seed)),
 );
 
-test.runIf(isLong).each(allTraits)("the same holds for a machine with only %s", (name) => play(1, [name], allEpisodes));
+test.each(isLong ? allTraits : allTraits.slice(0, 1))("the same holds for a machine with only %s", (name) =>
+  play(1, [name], allEpisodes),
+);
