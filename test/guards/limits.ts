@@ -16,7 +16,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "derived past lease": ["kv/store/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
   "recorded end": ["kv/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
   "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
-  "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "fixed limit"],
+  "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "counted by a transaction"],
   "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],
   "retries reach the log": [call, "this.mayBeCounted ? undefined :", "", scenes, "stops no"],
   "rights before memory": [call, "await this.permit();", "", scenes, "its prefix"],

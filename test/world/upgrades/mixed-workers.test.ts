@@ -105,3 +105,21 @@ describe.each(["0.8", undefined].flatMap((format) => seeds.map((seed) => [format
     });
   },
 );
+
+test("a call of a limit that a Worker of the previous release has counted by a transaction is not counted again", async () => {
+  const released = await loadRelease(previousRelease, "retry");
+  await inProject({}, async (world) => {
+    const name = world.nameIsolate("@weur");
+    const former = fetchFrom(
+      world,
+      "@weur" as Place,
+      new Isolate(name, world.envOf(name), world.timeline, released.default),
+    );
+    const options = { max: 3, windowMs: hour, idempotencyKey: "order-1" };
+    await connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
+    const retry = await world.ask("weur", "POST", "limits/ada?max=3&window=1h", {
+      headers: { "idempotency-key": options.idempotencyKey },
+    });
+    expect(retry.json).toMatchObject({ allowed: true, remaining: 2 });
+  });
+});
