@@ -59,7 +59,7 @@ export interface Report extends Digest {
 /** How a check has ended. */
 export interface Comparison {
   readonly check: Check;
-  /** The digest of a majority of the voters. Null if there is none. */
+  /** The digest that a majority of the voters share. Null if no majority agrees. */
   readonly agreed: Digest | null;
   /** The nodes with another digest than the majority's. Without a majority, all nodes with a digest if any two differ. */
   readonly different: readonly string[];
