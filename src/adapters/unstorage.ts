@@ -7,7 +7,7 @@
  * is also a prefix of `apples`, the driver marks each item in its metadata (`Namespace`).
  */
 
-import { checked, invalid, resembles, warn } from "../client/base/arguments.ts";
+import { checked, invalid, warn } from "../client/base/arguments.ts";
 import { textOf } from "../client/base/bytes.ts";
 import {
   connect,
@@ -18,6 +18,7 @@ import {
   type RaftClient,
   RaftError,
 } from "../client/index.ts";
+import { connectOptions, missingStore } from "../client/transport/connect-options.ts";
 import { bindingOf } from "./named-binding.ts";
 
 export interface RaftDriverOptions extends ConnectOptions {
@@ -100,29 +101,21 @@ class Namespace {
   }
 }
 
+const driverOptions = ["base", "ownsPrefix", "ttl", "binding", ...connectOptions, "driver"];
+
 /** Returns a driver for `createStorage` of unstorage. It is also the default export. See docs/build/adapters.md. */
 export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
-  const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
+  const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options, driverOptions);
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, binding, ...connection } = own;
   if (typeof base !== "string" && !Number.isFinite(base)) throw invalid("`base` must be text.");
   if (typeof ownsPrefix !== "boolean") throw invalid("`ownsPrefix` must be true or false.");
-  // Other drivers call the base `prefix`, `keyPrefix` or `namespace`. If such an option were ignored, the base would be
-  // empty, and `clear` would delete the items of other storages.
-  const foreign = Object.keys(connection).find(
-    (name) => ["prefix", "keyPrefix", "namespace"].includes(name) || resembles(name, "base"),
-  );
-  const problem = base === "" && foreign !== undefined ? `Unknown option \`${foreign}\`. Use base.` : undefined;
-  if (problem !== undefined) warn(problem);
   if (binding !== undefined && (connection.url ?? connection.fetch) !== undefined) {
     throw invalid("Give either `binding`, or `url` and `fetch`.");
   }
-  // With `binding: undefined`, the caller meant a particular store. So the client gets `url: undefined`, which keeps it
-  // from falling back to the default store.
-  const raft =
-    binding === undefined
-      ? connect({ ...("binding" in own && { url: undefined as never }), ...connection })
-      : connect(bindingOf(binding), connection);
+  const isNamed = (binding ?? connection.url ?? connection.fetch) !== undefined;
+  if (!isNamed && ["binding", "url", "fetch"].some((name) => name in options)) throw missingStore();
+  const raft = binding === undefined ? connect(connection) : connect(bindingOf(binding), connection);
   const namespace = new Namespace(base, ownsPrefix);
   if (namespace.isShared) {
     // oxlint-disable-next-line no-console -- A driver has no other way to its user.
@@ -156,10 +149,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     setItemRaw: put,
     removeItem: async (key) => void (await raft.delete(base + key)),
     getKeys: async (within = "") => (await listItems(raft, namespace, within)).map(({ key }) => key.slice(base.length)),
-    clear: async (within = "") => {
-      if (problem !== undefined) throw invalid(`Nothing was deleted. ${problem}`);
-      await clear(raft, namespace, within);
-    },
+    clear: (within = "") => clear(raft, namespace, within),
     watch: async (callback) => {
       const end = new AbortController();
       watches.add(end);

@@ -13,7 +13,7 @@ import { entryOf, optionalEntry } from "./entries.ts";
 import { withPublicErrors } from "./failure.ts";
 import { readOptionsIn, readFields } from "./reading.ts";
 import type { WatchMessage, WatchOptions } from "./types.ts";
-import { argumentFields } from "./rest-names.ts";
+import { argumentFields, checkBounds } from "./rest-names.ts";
 
 const watchFields = [...spanFields, ...readFields, "from", "after", "previous", "events", "progress_ms"];
 
@@ -69,6 +69,7 @@ export class RaftWatch extends RpcTarget {
 
 export async function openRaftWatch(store: StoreClient, options: WatchOptions): Promise<RaftWatch> {
   const fields = argumentFields(options, watchFields);
+  checkBounds(options);
   const end = new AbortController();
   const only = fields.choice("events", ["put", "delete"]);
   const from = startIn(fields);

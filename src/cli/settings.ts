@@ -9,6 +9,7 @@ import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { warnOfPlainText } from "../client/base/arguments.ts";
+import { withScheme } from "../client/transport/connect-options.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 /** The address of `npm start`. */
@@ -136,7 +137,7 @@ export function normalizeUrl(text: string): string {
   if (text.includes(",")) {
     throw new CliError(`${shown} has several addresses.`, exitCode.usage, "Name one of them.");
   }
-  const address = /^[a-z][a-z\d+.-]*:\/\//i.test(text) ? text : `http://${text}`;
+  const address = withScheme(text);
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== "" || url.search !== "") {
     throw new CliError(`${shown} is not an address such as ${defaultUrl}.`, exitCode.usage);

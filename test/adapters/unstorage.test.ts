@@ -95,19 +95,15 @@ test("dispose ends the watches", async () => {
   expect(signal?.aborted).toBe(true);
 });
 
-test.each(["prefix", "bsae", "Base", "namespace"])("with %s in place of base, only clear is refused", async (name) => {
-  const driver = driverOf({ [name]: "app:" });
-  await driver.setItem("a", "1");
-  await expect(driver.clear()).rejects.toThrow("Use base.");
-  expect(await storedKeys()).toEqual(["a"]);
+test.each(["prefix", "bsae", "Base", "namespace"])("%s in place of base is refused", (name) => {
+  expect(() => driverOf({ [name]: "app:" })).toThrow(`Unknown option \`${name}\`. Use base,`);
 });
 
-test("a base that would be misread is refused, and a doubtful option of an item gets a warning", async () => {
+test("a base that would be misread is refused, and so is an unknown option of an item", async () => {
   expect(() => driverOf({ base: null as never })).toThrow("`base` must be text");
   expect(() => driverOf({ base: "app", ownsPrefix: "false" as never })).toThrow("`ownsPrefix` must be true or false");
-  await driverOf({}).setItem("a", "1", { ifabsent: true, ttl: "1h" } as never);
-  expect(warn.mock.calls.join()).toMatch(/`ifabsent`.*does not expire/);
-  expect(await storedKeys()).toEqual(["a"]);
+  await expect(driverOf({}).setItem("a", "1", { ifabsent: true } as never)).rejects.toThrow("`ifabsent`");
+  expect(await storedKeys()).toEqual([]);
 });
 
 test("a watch goes on after its callback has thrown", async () => {

@@ -59,6 +59,11 @@ test.each([{ role: "root" }, { prefixes: [] }, { prefixes: [""] }, { author: "" 
 test.each([
   [{ role: "writer", prefix: "shop/" }, "prefix is unknown"],
   [{ roles: "reader" }, "roles is unknown"],
+  [{ note: "for the shop" }, "note is unknown"],
+  [{ readOnly: true }, 'readOnly is unknown. Use role = "reader"'],
+  [{ role: undefined }, "role is undefined"],
+  [{ prefixes: undefined }, "prefixes is undefined"],
+  [{ group: undefined }, "group is undefined"],
   [{ prefixes: "shop/" }, "prefixes must be"],
   [{ prefixes: [null] }, "prefixes must be"],
   [{ role: null }, "role must be"],
@@ -68,13 +73,6 @@ test.each([
   [{ group: "_system" }, "invalid_group"],
 ])("%j is refused by name", async (props, mistake) => {
   expect(await call(props, read)).toContain(mistake);
-});
-
-test("a prop that resembles no limit is ignored with a warning", async () => {
-  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
-  expect(await call({ note: "for the shop" }, read)).toBe(await call({}, read));
-  expect(warn.mock.calls.join()).toContain("note is unknown");
-  warn.mockRestore();
 });
 
 test.each([
@@ -119,7 +117,7 @@ test("a limited binding can use the partitions of its group, and no others", asy
     return { fetch, connect: () => {} };
   };
   const open = (props: BindingProps, group?: string, partitions = 1) =>
-    connect(bound(props), { group, partitions }).partition("acme");
+    connect(bound(props), { ...(group !== undefined && { group }), partitions }).partition("acme");
   for (const group of ["shop", "default"]) {
     await new RaftAdmin(connect(bound({}))).putGroup(`${group}._p1.0`);
     await open({}, group).put(group, "1");

@@ -102,7 +102,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     options: own.CollectionOptions,
   ) {
     // If a misspelled `keyType` were ignored, the keys would be stored in the wrong form.
-    this.keys = new CollectionKeys(prefix, checked(options, ["keyType"], true).keyType);
+    this.keys = new CollectionKeys(prefix, checked(options, ["keyType"]).keyType);
     if (typeof (schema as Partial<StandardSchema> | undefined)?.["~standard"]?.validate !== "function") {
       throw invalid("A collection needs a Standard Schema, such as one of Zod, Valibot or ArkType.");
     }
@@ -253,7 +253,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       update: (key: own.CollectionKeyInput<Key>, modify: (value: never) => unknown, options: UpdatePutOptions = {}) => {
         const update = (id: KeyId): Promise<Output> => {
           checkArguments({ work: modify });
-          const given = checked(options, updatePutOptions, true);
+          const given = checked(options, updatePutOptions);
           return this.updateWith(
             updateEntry,
             key,

@@ -236,6 +236,11 @@ export function checkName(name: string | number): void {
   if (/^\.{0,2}$/.test(String(name))) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
 }
 
+/** For a name that is not part of a path. All callers whose id or header is missing would share the empty one. */
+export function checkNamed(name: string): void {
+  if (name === "") throw new RaftError("invalid_name", "The name is empty. Check the id or header that it comes from.");
+}
+
 function waiterQuery(waiter: PlaceName): Record<string, string> {
   const { token, lease } = Object(waiter) as Partial<WaiterJson>;
   if (token !== undefined) return { token: String(token) };

@@ -9,9 +9,9 @@
  */
 
 import type { Api } from "../transport/api.ts";
-import { checkArguments, checkCounts, checked, warn } from "../base/arguments.ts";
+import { checkArguments, checkCounts, checked } from "../base/arguments.ts";
 import { textOf } from "../base/bytes.ts";
-import { prefixOf } from "./coordination.ts";
+import { checkNamed, prefixOf } from "./coordination.ts";
 import { isTransient, RaftError, messageOf } from "../base/errors.ts";
 import { jsonText } from "../base/json.ts";
 import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
@@ -39,9 +39,7 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   const { waitMs, ...options } = checked(given, ["ttlMs", "leaseTtlMs", "waitMs", "signal"]);
   checkArguments({ name, work });
   if (options.ttlMs !== undefined) checkCounts({ ttlMs: options.ttlMs });
-  if (name === "") {
-    warn("`once` got an empty name, so all such callers share one result. Is an id or a header missing?");
-  }
+  checkNamed(name);
   const [key, endMs, { signal }] = [`${prefixOf(name)}once`, endOf(waitMs), options];
   for (;;) {
     const { results, revision } = await transact(api, { success: [{ get: { key } }] }, { signal });

@@ -57,9 +57,9 @@ export async function copy(
   options: CopyOptions,
 ): Promise<CopyResult> {
   const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
-  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known, true);
+  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
-  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
+  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
   // A client with the option `stream` keeps its calls in order in a queue. The whole copy is one call in that queue, so
   // no other call of the client runs between two pages.

@@ -1,14 +1,7 @@
 /** Reads the history of a key, and reverts the key to an earlier revision. */
 
 import type { Api } from "../transport/api.ts";
-import {
-  checkArguments,
-  checked,
-  conditionOptions,
-  readOptions,
-  warnOfMissingRevision,
-  writeOptions,
-} from "../base/arguments.ts";
+import { checkArguments, checked, conditionOptions, readOptions, writeOptions } from "../base/arguments.ts";
 import { percent } from "../base/bytes.ts";
 import { RaftError } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
@@ -74,8 +67,7 @@ export async function revert(
   const known = [...conditionOptions, ...writeOptions];
   const { ifRevision, ifAbsent, ifPresent, ...options } = checked(given, known);
   // Throws for conditions that exclude each other.
-  comparesOf(key, given);
-  warnOfMissingRevision(given);
+  comparesOf(key, { ifRevision, ifAbsent, ifPresent });
   const mustBeAbsent = ifAbsent === true || ["0", "null"].includes(String(ifRevision));
   const headers = {
     ...(ifRevision !== undefined && !mustBeAbsent && { "if-match": `"${ifRevision}"` }),

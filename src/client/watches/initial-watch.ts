@@ -8,7 +8,7 @@
  */
 
 import type { Api } from "../transport/api.ts";
-import { checked, invalid } from "../base/arguments.ts";
+import { checkedSpan, invalid } from "../base/arguments.ts";
 import { snapshot, utf8 } from "../base/bytes.ts";
 import { hasCode, RaftError } from "../base/errors.ts";
 import type { CallOptions } from "../transport/http.ts";
@@ -89,7 +89,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
 
   /** @hidden */
   constructor(api: Api, given: InitialWatchOptions) {
-    const { initial: _, after = "", ...options } = snapshot(checked(given, watchOptions));
+    const { initial: _, after = "", ...options } = snapshot(checkedSpan(given, watchOptions));
     this.api = api;
     this.end = new Limit(options.signal);
     this.options = { ...options, signal: this.end.signal };

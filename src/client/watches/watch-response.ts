@@ -8,7 +8,8 @@
  */
 
 import { encodeBase64 } from "../../bytes/base64.ts";
-import { invalid, warn } from "../base/arguments.ts";
+import { invalid, refuse } from "../base/arguments.ts";
+import { missing, missingValueIn } from "../base/missing-values.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";
 import type { RaftClient } from "../client.ts";
 import type { Collection } from "../collections/collection.ts";
@@ -44,9 +45,6 @@ const maxUntakenIntervals = 8;
 /** How long the browser waits before it reconnects. */
 const retryMs = 1000;
 const retryAfterFailureMs = 5000;
-
-const emptyPrefix =
-  "watchResponse got an empty prefix, and sends the whole collection to the browser. If you mean that, leave `prefix` out.";
 
 const headers = {
   "content-type": "text/event-stream; charset=utf-8",
@@ -86,16 +84,21 @@ export async function watchResponse<Value>(
 ): Promise<Response> {
   // A key in place of the options must not select a whole collection. The watch checks their values.
   if (!isObject(options)) throw invalid("The options must be an object, such as { key }.");
-  const { map = (value: Value) => value, signal, ...watched } = fieldsOf(options);
+  const fields = fieldsOf(options, ["map"]);
+  // A collection's `watch` accepts an empty prefix, but a visitor's missing id must not select all keys.
+  const isEmpty = "prefix" in fields && fields.prefix === "";
+  refuse(isEmpty ? missing("prefix", "", "send a whole collection") : missingValueIn(fields));
+  const fixed = ["initial", "from", "after", "previous"].find((name) => name in fields);
+  if (fixed !== undefined)
+    throw invalid(`Unknown option \`${fixed}\`. The browser always gets the current entries first.`);
+  const { map = (value: Value) => value, signal, ...watched } = fields;
   // Frameworks drop the body of such a response without canceling it.
   if (request.method === "HEAD" || request.signal.aborted) return new Response(null, { headers });
   const end = new Limit(signal);
   request.signal.addEventListener("abort", end.abort);
   try {
     // A visitor can send any `Last-Event-ID`, and a replay from it would name keys that were deleted before the visit.
-    const watch = await source.watch({ ...watched, initial: true, after: undefined, signal: end.signal });
-    // The client's own `watch` refuses an empty prefix, but a collection's accepts it.
-    if ("prefix" in watched && watched.prefix === "") warn(emptyPrefix);
+    const watch = await source.watch({ ...watched, initial: true, signal: end.signal });
     const next = async (): Promise<string | null> => {
       const message = (await watch.next()) as Message<Value> | null;
       return message === null ? null : await eventsOf(message, map);

@@ -31,9 +31,8 @@ test.each<[string, () => Promise<unknown>, string]>([
   [
     "no address",
     () => connect({ url: "not an address" }).get("a"),
-    'The url "http://not an address" is not an address',
+    'The url "https://not an address" is not an address',
   ],
-  ["an empty address", () => connect({ url: "" }).watch({ all: true }), "is not an address"],
 ])("%s", async (_, call, message) => {
   const error: unknown = await call().catch((error_: unknown) => error_);
   expect(error).toBeInstanceOf(RaftError);
@@ -111,29 +110,29 @@ test.each(Object.entries(calls))("%s refuses options that it would misread", asy
 
 test.each<[string, readonly unknown[], string]>([
   ["list", [{ prefix: 7 }], "`prefix` must be text or bytes"],
-  ["list", [{ prefix: null }], "`prefix` must be text or bytes"],
+  ["list", [{ prefix: null }], "`prefix` is null"],
   ["watch", [{ prefix: 7 }], "`prefix` must be text or bytes"],
   ["get", [7], "`key` must be text or bytes"],
   ["history", ["a", { revision: 2 }], "Unknown option `revision`"],
   ["get", ["a", { revision: "old" }], "revision must be"],
-  ["deleteMany", [{ start: "z", end: undefined }], "of a deletion has no value"],
-  ["txn", [{ success: [{ delete: { start: undefined, end: "z" } }] }], "of a deletion has no value"],
-  ["txn", [{ success: [{ increment: { key: "a", by: null } }] }], "`by` must be a number"],
+  ["deleteMany", [{ start: "z", end: undefined }], "`end` is undefined"],
+  ["txn", [{ success: [{ delete: { start: undefined, end: "z" } }] }], "`start` is undefined"],
+  ["txn", [{ success: [{ increment: { key: "a", by: null } }] }], "`by` is null"],
   ["put", ["a", "1", { ifRevision: "new" }], "`ifRevision` must be"],
-  ["put", ["a", "1", { nx: true }], "Unknown option `nx`. Use contentType, metadata,"],
+  ["put", ["a", "1", { nx: true }], "Unknown option `nx`. Use ttlMs, expiresAt,"],
   ["delete", ["a", { nx: true }], "Unknown option `nx`. Use previous, ifRevision, ifAbsent, ifPresent,"],
   ["getMany", ["abc"], "`keys` must be an array"],
   ["put", ["a", "1", { ifAbsent: "true" }], "`ifAbsent` must be true or false"],
-  ["put", ["a", "1", { value: "2" }], "`value` is an argument"],
+  ["put", ["a", "1", { value: "2" }], "Unknown option `value`"],
   ["put", ["a", "1", { idempotencyKey: "a\nb" }], "`idempotencyKey` must be one line"],
   ["txn", [{ compare: [], success: [{ delete: { key: "a" } }] }], "Unknown option `compare`"],
   ["txn", [{ success: { get: { key: "a" } } }], "`success` must be an array"],
   ["txn", [{ success: [], failure: [], else: [] }], "`else` is also given under another name"],
   ["txn", [{ success: [{ txn: { else: [], failure: [] } }] }], "`failure` is also given"],
-  ["put", ["a", "1", { ttlMs: 1000, ttl: "1h" }], "`ttl` is also given"],
+  ["put", ["a", "1", { ttl: 60 }], "Use `ttlMs`, as in `ttlMs: 60000` for 60 seconds"],
   ["copy", ["a", "b", { overwrite: true }], "Unknown option `overwrite`"],
-  ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` must be text or bytes"],
-  ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` must be text or bytes"],
+  ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` is null"],
+  ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` is null"],
   ["copy", ["a", "b", { revision: Number.NaN }], "revision must be an integer"],
   ["move", ["a", "\uD800"], "unpaired surrogate"],
   ["putJson", ["a", Promise.resolve(1)], "serialized as JSON"],
@@ -165,6 +164,9 @@ test.each([
   { group: Number.NaN },
   { group: { name: "a" } },
   { group: false },
+  { url: "" },
+  { url: undefined },
+  { fetch: undefined },
 ])("connect refuses %j", (options) => expect(() => connect(options as never)).toThrow(RaftError));
 
 const loose = raft as unknown as Loose;
@@ -176,15 +178,9 @@ test.each<[string, () => unknown, string?]>([
   ["no bookmark", () => looseOf({ bookmark: null }).get("a", { consistency: "stale" })],
   ["null options", () => loose["put"]?.("a", "1", { signal: null, timeoutMs: null, ifAbsent: null })],
   ["a number as a name", () => loose["withLock"]?.(7, work)],
-  ["a whole configuration", () => looseOf({ port: 3000 }).get("a"), "Unknown option `port`"],
-  ["the options of a write", () => loose["get"]?.("a", { idempotencyKey: "k" }), "`idempotencyKey`"],
-  ["the options of a lock", () => loose["withLease"]?.(work, { waitMs: 5 }), "`waitMs`"],
-  ["a misspelled option", () => looseOf({ timeout: 5000 }).get("a"), "Unknown option `timeout`"],
-  ["a misspelled option of a call", () => loose["list"]?.({ prefx: "c/" }), "Unknown option `prefx`"],
   ["0 for false", () => loose["put"]?.("a", "1", { ifAbsent: 0 })],
   ["any mode of the cache", () => looseOf({ cache: "no-cache" }).get("a")],
   ["a wait as text", () => loose["withLock"]?.("text", work, { waitMs: "5000" })],
-  ["the group null", () => looseOf({ group: null }).get("a"), 'The group is "null"'],
   ["an open bound", () => loose["deleteMany"]?.({ start: "z" })],
   ["a map in a field", () => raft.putJson("a", { cache: new Map() }), "as {}"],
 ])("a program can pass %s", async (_, call, warning) => {
@@ -238,14 +234,10 @@ test.each([[undefined], [null], [7], [false], [["a"]], [{ prefix: "a" }]])(
     const sent = vi.fn<Fetch>();
     const client = connect({ fetch: sent, attempts: 1 }) as unknown as Loose;
     const message = "invalid_parameter: `key` must be text or bytes";
-    for (const span of [{ prefix: "a" }, { all: true }, { start: "a" }, {}]) {
-      for (const method of ["delete", "take", "put", "putJson", "increment", "revert"] as const) {
-        await expect(
-          client[method]?.(name, ...calls[method].slice(1), method === "revert" ? {} : span),
-        ).rejects.toThrow(message);
-      }
-      expect(() => key(name as never).delete(span as never)).toThrow(message);
+    for (const method of ["delete", "take", "put", "putJson", "increment", "revert"] as const) {
+      await expect(client[method]?.(name, ...calls[method].slice(1))).rejects.toThrow(message);
     }
+    expect(() => key(name as never)).toThrow(message);
     expect(sent).not.toHaveBeenCalled();
   },
 );

@@ -25,7 +25,7 @@ test("a move reports its progress, and a repetition with its idempotency key the
 
 test("an empty idempotency key is refused, because later calls would count as repetitions", async () => {
   const raft = await withTwoPages();
-  await expect(raft.move("a/1000", "b", { idempotencyKey: "" })).rejects.toMatchObject({ code: "invalid_header" });
+  await expect(raft.move("a/1000", "b", { idempotencyKey: "" })).rejects.toThrow("`idempotencyKey` must be");
 });
 
 test("the error of a later page says that a part is done, and the same call continues", async () => {

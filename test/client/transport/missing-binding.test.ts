@@ -15,9 +15,8 @@ test.each([
   ["another application", () => Promise.resolve(new Response("Hello"))],
 ])("after %s, the error names the missing binding", async (_, fetch) => {
   vi.stubGlobal("fetch", fetch);
-  vi.spyOn(console, "warn").mockReturnValue();
   vi.useFakeTimers();
-  const stores = [undefined, {}, { RAFT: {} }, { url: undefined }, "http://localhost:8787"];
+  const stores = [{}, "http://localhost:8787"];
   const errors = Promise.all(
     stores.map((store) =>
       connect(store as never)
@@ -26,11 +25,5 @@ test.each([
     ),
   );
   await vi.advanceTimersByTimeAsync(20_000);
-  expect((await errors).map((error) => error.includes("got no binding or URL"))).toEqual([
-    true,
-    true,
-    true,
-    true,
-    false,
-  ]);
+  expect((await errors).map((error) => error.includes("got no binding or URL"))).toEqual([true, false]);
 });

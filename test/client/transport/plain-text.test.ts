@@ -4,7 +4,8 @@ import { expect, test, vi } from "vitest";
 import { connect } from "../../../src/client/index.ts";
 
 test.each([
-  [{ url: "a.example:8080" }, 1],
+  [{ url: "http://a.example:8080" }, 1],
+  [{ url: "a.example:8080" }, 0],
   [{ url: "http://localhost.example" }, 1],
   [{ url: "https://b.example" }, 0],
   [{ url: "localhost:8787" }, 0],

@@ -13,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 function open(group?: string, token?: string): { readonly raft: RaftClient; readonly admin: RaftAdmin } {
-  const raft = connect({ url: cluster.url, group, token });
+  const raft = connect({ url: cluster.url, ...(group !== undefined && { group }), token });
   return { raft, admin: new RaftAdmin(raft) };
 }
 

@@ -1,0 +1,68 @@
+/**
+ * Finds the options that are present but have no value, where leaving them out would select more than the caller meant.
+ *
+ * `ifRevision: entry?.modRevision` is undefined for a missing key, and `prefix: prefixes[user]` for an unknown user. If
+ * they counted as absent, the write would have no condition, and the list would have every key. The client and the
+ * binding's RPC methods both refuse what this module finds.
+ */
+
+type Fields = Readonly<Record<string, unknown>>;
+
+interface Narrowing {
+  /** Completes "Pass a value, or leave it out to". */
+  readonly without: string;
+  /** If one of these options is set, it takes the place of the missing one. */
+  readonly unless?: readonly string[];
+  /** Whether null is a value, as in an entry's `lease`, or the `mod_revision` of a missing key. */
+  readonly isNullable?: true;
+}
+
+const narrowing: Readonly<Record<string, Narrowing>> = {
+  ifRevision: {
+    without: "write in any case. If the key must be absent, pass 0",
+    unless: ["ifAbsent", "ifPresent"],
+    isNullable: true,
+  },
+  if: { without: "run the operations in any case" },
+  prefix: { without: "use no prefix", unless: ["key"] },
+  by: { without: "add 1" },
+  min: { without: "set no lower bound" },
+  max: { without: "set no upper bound" },
+  lease: { without: "use no lease of yours", unless: ["ttlMs", "expiresAt", "keepLease", "token"], isNullable: true },
+  group: { without: "use the default group" },
+  map: { without: "send the whole values" },
+};
+
+/** Returns the message for the first such option, or undefined if there is none. */
+export function missingValueIn(options: object): string | undefined {
+  const fields = options as Fields;
+  for (const [name, { without, unless = [], isNullable }] of Object.entries(narrowing)) {
+    const isMissing = name in fields && (fields[name] === undefined || (fields[name] === null && !isNullable));
+    if (isMissing && !unless.some((other) => Boolean(fields[other]))) return missing(name, fields[name], without);
+  }
+  return undefined;
+}
+
+/**
+ * The same for the range of a deletion or a watch, which would reach the edge of the store. A list may have an open
+ * bound, because its first page has no key to continue from.
+ */
+export function missingBoundIn(span: unknown): string | undefined {
+  const fields = Object(span) as Fields;
+  const bounds = ["start", "end"].filter((name) => name in fields);
+  const name = bounds.find((one) => (fields[one] ?? "") === "");
+  // Without any bound, the span is not a range.
+  if (name === undefined || bounds.every((one) => (fields[one] ?? "") === "")) return undefined;
+  return missing(name, fields[name], `reach the ${name} of the store`);
+}
+
+export function missing(name: string, value: unknown, without: string): string {
+  return `\`${name}\` is ${value === "" ? "empty" : String(value)}. Pass a value, or leave it out to ${without}.`;
+}
+
+/** Other stores have an option of this name, some in seconds and some in milliseconds. */
+export function ttlRefusal(ttl: unknown): string {
+  const seconds = Number(ttl);
+  const call = seconds > 0 ? `\`ttlMs: ${seconds * 1000}\` for ${seconds} seconds` : "`ttlMs: 60_000` for a minute";
+  return `Unknown option \`ttl\`. Use \`ttlMs\`, as in ${call}.`;
+}
