@@ -1,7 +1,7 @@
 /** Lost responses: each call of each writing route fails in turn, and the state must be what the client is told. */
 
 import { numbersPerMs } from "../../../src/protocol/membership.ts";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { systemGroup } from "../../../src/env.ts";
 import { internalPath, type SkipRequest } from "../../../src/protocol/calls.ts";
 import { parseJson } from "../../../src/protocol/json.ts";
@@ -102,7 +102,8 @@ class Trial {
   /** All that clients can find. Remembered results are left out: one may be that of a line without an effect. */
   state(): string {
     // A group is made when it is first called, even by a read. That is no effect, so a group without rows adds no line.
-    const isKept = (row: string): boolean => row !== "" && !/^\["kv_(?:meta|remembered|session_commands)"/.test(row);
+    const isKept = (row: string): boolean =>
+      row !== "" && !/^\["kv_(?:meta|conversion|remembered|session_commands)"/.test(row);
     const kept = [...this.groups].flatMap((group) =>
       group
         .content()
@@ -195,6 +196,7 @@ async function tell(operation: Operation, failing: Failing, effect: string): Pro
   const response = await trial.send(operation, "400ms");
   const verdict = await verdictOf(response, operation);
   const wrong: string[] = [];
+  if (trial.calls < failing.call && response.status === 429) wrong.push("is refused before its fault");
   if (verdict === "denied" && trial.state() !== before) wrong.push("denies an effect");
   const isComplete = verdict === "done" && operation.endsLater !== true;
   if (isComplete && (await trial.effect(operation)) !== effect) wrong.push(`reaches ${trial.revisions()}`);
@@ -217,7 +219,7 @@ test.each(operations)(
   { timeout: 120_000 },
   async (operation) => {
     // All trials run at once, and each stands for an isolate of its own.
-    useBudget(Number.MAX_SAFE_INTEGER);
+    vi.spyOn(useBudget(Number.MAX_SAFE_INTEGER), "spareBytes", "get").mockReturnValue(Number.MAX_SAFE_INTEGER);
     const whole = new Trial();
     await elapse(whole.prepare(operation));
     const { value: response } = await elapse(whole.send(operation, "400ms"));
