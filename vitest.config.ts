@@ -79,6 +79,7 @@ export default defineConfig({
           isolate: false,
           include: simulated,
           ...native,
+          setupFiles: [...native.setupFiles, "test/support/left-timers.ts"],
           // These tests check virtual time. An interrupted one would leave it installed for the others, so this only ends what hangs.
           testTimeout: 600_000,
           hookTimeout: 600_000,

@@ -1,7 +1,8 @@
 /** Runs a small part of `npm run fuzz`: invalid input never crashes a node, and always gets a documented error. */
 
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { extent, isLong } from "../support/extent.ts";
+import { endLeftTimers } from "../support/real-timers.ts";
 import { emptyTally, fuzz } from "./campaign.ts";
 import { targets } from "./targets.ts";
 
@@ -22,6 +23,8 @@ beforeAll(() => {
   // Silences the nodes' log.
   vi.spyOn(console, "log").mockImplementation(() => undefined);
 });
+// A single node runs in real time, and the timeouts of its calls would fire within the next target's virtual time.
+afterEach(endLeftTimers);
 afterAll(() => vi.restoreAllMocks());
 
 describe("invalid input", () => {

@@ -1,6 +1,6 @@
 /** Notes the real timers that code under test starts, outside of the setup files, which vitest loads again for each test file. */
 
-export const startedTimers: NodeJS.Timeout[] = [];
+const startedTimers: NodeJS.Timeout[] = [];
 
 for (const name of ["setTimeout", "setInterval"] as const) {
   const noting = new Proxy(globalThis[name], {
@@ -11,4 +11,9 @@ for (const name of ["setTimeout", "setInterval"] as const) {
     },
   });
   Object.assign(globalThis, { [name]: noting });
+}
+
+export function endLeftTimers(): void {
+  // Those without a reference belong to libraries, such as the one behind `fetch`.
+  for (const timer of startedTimers.splice(0)) if (timer.hasRef()) timer.close();
 }
