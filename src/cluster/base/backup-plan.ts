@@ -31,7 +31,7 @@ const rules = {
 /** Throws `misconfigured`, with a message that says what is invalid. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan);
-  return { copyEveryDays: 1, keepDays: 30, groups: ["default"], classes: [], ...given };
+  return { copyEveryDays: 1, keepDays: 30, groups: ["default", "*"], classes: [], ...given };
 }
 
 /** Whether the plan includes the group. If the plan is invalid, this returns the error instead of throwing it. */

@@ -1,6 +1,7 @@
-/** A mistake in the backup plan is refused by name. */
+/** The backup plan covers every group by default, and a mistake in it is refused by name. */
 
 import { expect, test } from "vitest";
+import { runBackups } from "../../../src/backup/archive/schedule.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
@@ -16,4 +17,12 @@ test.each<[unknown, string]>([
   expect(await client.post("/v1/backups")).toMatchObject({
     error: { code: "misconfigured", message: expect.stringContaining(name) as string },
   });
+});
+
+test("the default plan saves every group", async () => {
+  const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: fakeBucket() });
+  await client.send("PUT", "/v1/groups/shop");
+  await client.put("/v1/groups/shop/kv/a", "1");
+  await runBackups(client.env);
+  expect(await client.post("/v1/groups/shop/restore?into=copy")).toMatchObject({ created: 1 });
 });
