@@ -1,5 +1,5 @@
 /**
- * Accounts for the memory of a backup or a restore that a client has requested.
+ * Accounts for the memory of a backup or a restore.
  *
  * A restore keeps the keys in memory that have changed since the backup's full copy, and needs buffers for the files
  * that it reads. Both are reserved from the isolate's memory budget, in the pool `imports`. A comparison of a group
@@ -9,7 +9,7 @@
 import { outOfMemory } from "../api/body/request-memory.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { isolate, withShare } from "../support/memory.ts";
+import { type AnswerHolder, isolate, type Share, withShare } from "../support/memory.ts";
 
 /**
  * The memory for one R2 object that is being decompressed or compressed, and for the keys of one call to the leader.
@@ -42,5 +42,31 @@ export function withArchiveMemory<Result>(
       if (bytes + besideBytes > isolate.memory().limitBytes) throw outOfMemory();
       if (!(await share.take(bufferBytes + bytes, waitMs))) throw outOfMemory();
     }),
+  );
+}
+
+/** The platform ends a cron trigger after this time. */
+const triggerMs = 15 * 60_000;
+
+/**
+ * Runs a backup of the cron trigger with memory for its buffers, and counts the answers of nodes as a request does. No
+ * client waits for it, so it waits for other backups as long as they take.
+ *
+ * @param groupBytes the size of the group with its history. Small groups need little, so more of them run at once
+ */
+export function withScheduledMemory<Result>(
+  groupBytes: number,
+  work: (memory: AnswerHolder) => Promise<Result>,
+): Promise<Result> {
+  // While an object is stored, it is in memory twice: in the chunks of the compression, and in one piece.
+  const bytes = 2 * Math.min(bufferBytes, bufferBytes / 16 + 2 * groupBytes);
+  let answer: Share | undefined;
+  const holdAnswer = (share: Share | undefined): void => {
+    answer?.release();
+    answer = share;
+    share?.withinObject().keep();
+  };
+  return withShare("imports", { bytes, waitMs: triggerMs, refused: () => Promise.reject(outOfMemory()) }, () =>
+    work({ holdAnswer }).finally(() => holdAnswer(undefined)),
   );
 }

@@ -8,7 +8,7 @@
  * and releases a share for one piece of work.
  *
  * docs/internals/memory.md has the rules, and the large items that are not counted. These small ones are not counted
- * either: the fixed part of a node's WebSockets, the buffers of the cron trigger's backups, the descriptions of a
+ * either: the fixed part of a node's WebSockets, the descriptions of a
  * class's tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids, the leaders of up to 10,000
  * groups at 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an unread watch over server-sent
  * events, and the few responses that wait in a stream of etcd's API.

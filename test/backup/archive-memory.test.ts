@@ -1,6 +1,7 @@
 /** Tests that backups, restores and imports count in the memory of their isolate. */
 
 import { expect, test, vi } from "vitest";
+import { runBackups } from "../../src/backup/archive/schedule.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
@@ -67,3 +68,16 @@ test.each([["x".repeat(100_000)], [{ toString: 1 }]])(
     expect(text.length).toBeLessThan(1500);
   },
 );
+
+test("a backup of the cron trigger waits for memory, and releases it", async () => {
+  const [budget, client] = [useBudget(), await backedUp()];
+  await client.put("/v1/kv/large", "x".repeat(500_000));
+  const taken = budget.share("imports");
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const waiting = runBackups(client.env);
+  await vi.waitFor(() => expect(taken.isWanted).toBe(true), patience);
+  taken.release();
+  await waiting;
+  expect([budget.usedBytes("imports"), budget.usedBytes("responses")]).toEqual([0, 0]);
+  expect(await client.post("/v1/restore?into=copy")).toMatchObject({ created: 2 });
+});

@@ -25,6 +25,7 @@ import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
+import { withScheduledMemory } from "../archive-memory.ts";
 import { Archive, isWhole, otherBackupText } from "./archive.ts";
 import { awaitedRestore, noteAwaitedRestores } from "./awaited-restores.ts";
 import { type Backup, hasPresentFormat, hasState, lastOf } from "./backup.ts";
@@ -133,7 +134,11 @@ async function backUpIfChanged(
     const present = await readPresent(cluster, target);
     const awaited = await awaitedRestore(group, archive, present.revision);
     if (awaited !== null) return awaited;
-    await backUp(cluster, target, archive, plan, present);
+    await withScheduledMemory(present.sizeBytes, (memory) => {
+      // After a wait for memory, the group may have compacted that revision.
+      const isRecent = Date.now() - present.timeMs < 1000;
+      return backUp(cluster, { ...target, memory }, archive, plan, isRecent ? present : undefined);
+    });
   }
   return backupMade(group, archive.epoch);
 }
