@@ -203,10 +203,11 @@ export const clockMark = "raft_reads_the_clock";
 export function withoutClock({ text, tokens }: Statement): string {
   if (!hasDates(tokens)) return text;
   const pieces = numbered(tokens, text);
-  const ends = new Map(tokens.flatMap((_, at) => (callsDate(tokens, at) ? timesOf(tokens, at) : [])));
+  const isGuarded = (at: number): boolean => callsDate(tokens, at) && !namesIndex(tokens, at);
+  const ends = new Map(tokens.flatMap((_, at) => (isGuarded(at) ? timesOf(tokens, at) : [])));
   const guarded = (from: number, to: number): string => {
     const time = textOf(from, to, from);
-    const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 6)) IN ('now', 'subsec')`;
+    const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 10)) IN ('now', 'subsec', 'subsecond')`;
     return ` CASE WHEN ${isNow} THEN json_extract('{}', '${clockMark}') ELSE (${time}) END`;
   };
   const textOf = (from: number, to: number, guardedAt = -1): string => {
@@ -221,6 +222,56 @@ export function withoutClock({ text, tokens }: Statement): string {
   return textOf(0, tokens.length);
 }
 
+/** Whether a token is in the target of an upsert, which must match the expression of an index. */
+function namesIndex(tokens: readonly Token[], at: number): boolean {
+  const last = tokens.findLast(
+    ({ key, depth }, other) => other < at && depth === 0 && ["conflict", "do"].includes(key),
+  );
+  return last?.key === "conflict" && tokens[tokens.indexOf(last) - 1]?.key === "on";
+}
+
+const endsColumns = new Set(
+  "from where group having window order limit union intersect except on returning".split(" "),
+);
+const takesOperand = new Set("and or not is in like glob match regexp escape between collate from over".split(" "));
+
+/**
+ * Gives an alias to each result column that `withoutClock` changes. Without one, SQLite names a column after its text.
+ */
+export function withColumnNames({ text, tokens }: Statement): string {
+  const aliases = new Map<number, string>();
+  for (const [start, { key, depth }] of tokens.entries()) {
+    if (key !== "select" && key !== "returning") continue;
+    let from = start + (["distinct", "all"].includes(tokens[start + 1]?.key ?? "") ? 2 : 1);
+    for (let to = from; to <= tokens.length; to += 1) {
+      const token = tokens[to];
+      const isOwn = token?.depth === depth && tokens[to - 1]?.key !== "distinct";
+      const isLast = token === undefined || token.depth < depth || (isOwn && endsColumns.has(token.key));
+      if (!isLast && !(isOwn && token.key === ",")) continue;
+      const column = tokens.slice(from, to);
+      const end = column.at(-1)?.end ?? 0;
+      const changes = hasDates(column) || column.some((one) => one.key === "?");
+      if (changes && !hasAlias(column)) aliases.set(end, text.slice(column[0]?.start, end));
+      if (isLast) break;
+      from = to + 1;
+    }
+  }
+  return [...aliases]
+    .toSorted(([one], [other]) => other - one)
+    .reduce(
+      (named, [end, name]) => `${named.slice(0, end)} AS "${name.replaceAll('"', '""')}"${named.slice(end)}`,
+      text,
+    );
+}
+
+/** Whether a result column ends with a name that follows a whole expression. */
+function hasAlias(column: readonly Token[]): boolean {
+  const [before, last] = [column.at(-2), column.at(-1)];
+  if (before === undefined || last === undefined || last.kind === "other") return false;
+  if (["end", "null", "isnull", "notnull"].includes(last.key)) return before.key === "as";
+  return before.kind === "other" ? /^[\w)?:@$]/.test(before.key) : !takesOperand.has(before.key);
+}
+
 /** Returns the text of each token. Each `?` gets its number, so that it can stand twice. */
 function numbered(tokens: readonly Token[], text: string): readonly string[] {
   const names = new Set<string>();
@@ -230,12 +281,17 @@ function numbered(tokens: readonly Token[], text: string): readonly string[] {
     if (/^\?\d/.test(key)) highest = Math.max(highest, Number(key.slice(1)));
     else if (key === "?" || (/^[:@$]/.test(key) && !names.has(own))) highest += 1;
     names.add(own);
-    return (tokens[at - 1]?.end === start ? "" : " ") + (key === "?" ? `?${highest}` : own);
+    return text.slice(tokens[at - 1]?.end ?? start, start) + (key === "?" ? `?${highest}` : own);
   });
 }
 
 function callsDate(tokens: readonly Token[], at: number): boolean {
-  return dates.has(tokens[at]?.value ?? "") && tokens[at + 1]?.key === "(" && tokens[at - 1]?.key !== "into";
+  const name = tokens[at];
+  if (name === undefined || !dates.has(name.value) || tokens[at + 1]?.key !== "(") return false;
+  // Tables and types can have these names too.
+  if (["into", "as", "."].includes(tokens[at - 1]?.key ?? "")) return false;
+  const end = tokens.findIndex(({ depth }, other) => other > at + 1 && depth === name.depth);
+  return !(tokens[end + 1]?.key === "as" && ["(", "not", "materialized"].includes(tokens[end + 2]?.key ?? ""));
 }
 
 /** Returns the places, from and to, of the arguments that are times. `at` is that of the name of a function such as `date`. */

@@ -14,14 +14,17 @@ import {
   readStatements,
   type Statement,
   varyingCalls,
+  withColumnNames,
   withoutClock,
   writtenPosition,
 } from "../../sql/statement.ts";
-import { tokensOf } from "../../sql/tokens.ts";
+import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type Bindings, RefusedUse } from "../base/machine-sql.ts";
 import { messageOf } from "../base/refusals.ts";
+import { DeferredKeys } from "./deferred-keys.ts";
 
 /** What the code that is running may do. */
 export interface Rights {
@@ -40,13 +43,25 @@ interface Reading {
   readonly calls: readonly string[];
   readonly keeps: readonly string[];
   readonly defines: boolean;
-  readonly hasDates: boolean;
+  /** The text that fails where a date function would read the clock. Null if it calls none. */
+  readonly clockless: string | null;
   readonly saysNow: boolean;
+  /** The tables to which it adds a row unless it fails, as far as their definitions let it. */
+  readonly inserts: readonly string[];
   /** The text with `OR ABORT` in place of `OR ROLLBACK`, which would end the node's transaction. Null if it has none. */
   readonly aborting: string | null;
 }
 
+export interface SqlHost {
+  readonly storage: Pick<DurableObjectStorage, "transactionSync">;
+  /** Called for a write without the right to it, whose error a promise may swallow. */
+  refusedWrite(head: string): void;
+  /** Throws in a batch. It is called where the outcome depends on where a command begins or ends. */
+  requireSingle(): void;
+}
+
 const readings = new WeakMap<object, Reading>();
+const dateIndexes = new WeakMap<object, boolean>();
 const maxExplained = 256;
 let explained = 0;
 const conflict = /(?:UNIQUE|NOT NULL|CHECK) constraint failed/;
@@ -56,8 +71,7 @@ export class GuardedSql {
   /** The first refusal since this was last reset. */
   refusal: Error | null = null;
   isExecuting = false;
-  private readonly storage: Pick<DurableObjectStorage, "transactionSync">;
-  private report: ((reason: string) => void) | null;
+  private readonly host: SqlHost;
   private inner: Sql | null = null;
   /** The cursors of writes, whose statements are active until their last row is read. */
   private readonly unfinished: SqlCursor<SqlRow>[] = [];
@@ -65,11 +79,17 @@ export class GuardedSql {
   private kept: Set<string> | null = null;
   /** The statements that were found to reach none of them. */
   private readonly harmless = new BoundedMap<string, true>(maxExplained);
+  /** Null until a command needs them, and after a definition has changed. */
+  private definitions: readonly SchemaEntry[] | null = null;
+  private readonly keys = new DeferredKeys({
+    sql: { exec: (text, ...bindings) => this.run(text, false, bindings) },
+    schema: () => this.schema,
+  });
+  /** The `Reading.inserts` of the present command. */
+  private readonly inserted = new Set<string>();
 
-  /** @param report gets the first refused write, whose error a promise may swallow */
-  constructor(storage: Pick<DurableObjectStorage, "transactionSync">, report: (reason: string) => void) {
-    this.storage = storage;
-    this.report = report;
+  constructor(host: SqlHost) {
+    this.host = host;
   }
 
   /** What `createStateMachine` receives. */
@@ -79,7 +99,19 @@ export class GuardedSql {
   open(inner: Sql): void {
     this.inner = inner;
     this.kept = null;
+    this.definitions = null;
     this.harmless.clear();
+    this.keys.reset();
+    this.inserted.clear();
+  }
+
+  /** Called when `apply` has returned. Throws if the platform would refuse to commit its writes. */
+  endCommand(): void {
+    if (this.inserted.size > 0) this.inserted.clear();
+    if (!this.keys.areTouched) return;
+    this.host.requireSingle();
+    this.finish();
+    this.keys.check();
   }
 
   refuse(reason: string): never {
@@ -98,48 +130,65 @@ export class GuardedSql {
     for (const cursor of this.unfinished.splice(0)) cursor.toArray();
   }
 
+  private get schema(): readonly SchemaEntry[] {
+    return (this.definitions ??= readSchema(this.inner as Sql));
+  }
+
   private exec<Row extends SqlRow>(text: string, bindings: Bindings): SqlCursor<Row> {
     const reading = readingOf(text);
     const { mayWrite, isRepeated } = this.rights;
     if (reading.writes && !mayWrite) {
-      this.report?.(
-        `A write in a read, or after apply() has returned, as behind an await, is refused: ${headOf(reading)}`,
-      );
-      this.report = null;
+      this.host.refusedWrite(headOf(reading));
       this.refuse(
         "Only apply() and createStateMachine() may write, because no other node would repeat this write. Propose a command.",
       );
     }
     if (reading.defines) this.harmless.clear();
     if (!isRepeated) {
-      if (reading.defines) this.kept = null;
-      return this.run(text, reading, bindings);
+      if (reading.defines) [this.kept, this.definitions] = [null, null];
+      if (reading.writes) this.keys.reset();
+      return this.run(text, reading.returns, bindings);
     }
-    const [call] = reading.calls;
-    if (call !== undefined) this.refuseCall(call, "A statement");
-    const kept = (this.kept ??= readKept(this.inner as Sql));
-    for (const name of reading.keeps) kept.add(name);
-    if (kept.size === 0) return this.repeat(text, reading, bindings);
     const { statements } = reading;
     const last = statements.at(-1) as Statement;
-    if (statements.length === 1) {
-      this.refuseKept(last, kept, bindings);
-      return this.repeat(text, reading, bindings);
+    if (statements.length > 1) {
+      // A statement may need what those before it define. Only the last one takes bindings.
+      for (const { text: earlier } of statements.slice(0, -1)) this.exec(earlier, []).toArray();
+      return this.exec(last.text, bindings);
     }
-    // A statement may need what those before it define. Only the last one takes bindings.
-    for (const { text: earlier } of statements.slice(0, -1)) this.exec(earlier, []).toArray();
-    return this.exec(last.text, bindings);
+    for (const call of reading.calls) {
+      if (call === "last_insert_rowid" && this.hasInserted) this.host.requireSingle();
+      else this.refuseCall(call, "A statement");
+    }
+    const kept = (this.kept ??= readKept(this.inner as Sql));
+    for (const name of reading.keeps) kept.add(name);
+    if (kept.size > 0) this.refuseKept(last, kept, bindings);
+    if (reading.writes) this.keys.before(last);
+    const cursor = this.repeat<Row>(text, reading, bindings);
+    if (reading.defines) {
+      this.definitions = null;
+      this.inserted.clear();
+    }
+    for (const table of reading.inserts) this.inserted.add(table);
+    return cursor;
+  }
+
+  /** Whether the present command is certain to have set `last_insert_rowid()`. */
+  private get hasInserted(): boolean {
+    return [...this.inserted].some((table) => {
+      const own = this.schema.filter(({ tbl_name: name }) => folded(name) === table);
+      const words = own.flatMap(({ sql }) => tokensOf(sql).map(({ key }) => key)).join(" ");
+      return own.length > 0 && !/^create (?:view|virtual)|\bwithout rowid\b|\bignore\b/.test(words);
+    });
   }
 
   /** Runs a statement that every node runs. */
   private repeat<Row extends SqlRow>(text: string, reading: Reading, bindings: Bindings): SqlCursor<Row> {
-    const { aborting } = reading;
-    // `withoutClock` changes the names of columns and the use of indexes, so it is only for a statement in doubt.
-    const mayReadClock = reading.hasDates && (reading.saysNow || bindings.some(meansNow));
-    const checked = (one: Statement): string => (one.kind === "define" ? one.text : withoutClock(one));
-    const safe = aborting ?? text;
+    const { aborting, clockless } = reading;
+    // A changed call would not use its index. SQLite lets no `'now'` into such an index.
+    const mayReadClock = clockless !== null && (reading.saysNow || bindings.some(meansNow) || !this.indexesDates);
     try {
-      return this.run(mayReadClock ? readStatements(safe).map(checked).join(";\n") : safe, reading, bindings);
+      return this.run(mayReadClock ? clockless : (aborting ?? text), reading.returns, bindings);
     } catch (error) {
       if (messageOf(error).includes(clockMark)) this.refuseCall("'now'", "A statement");
       const isRolledBack = (aborting !== null && conflict.test(messageOf(error))) || this.hasEndedTransaction(error);
@@ -148,17 +197,25 @@ export class GuardedSql {
     }
   }
 
+  private get indexesDates(): boolean {
+    const { schema } = this;
+    const found =
+      dateIndexes.get(schema) ?? schema.some(({ type, sql }) => type === "index" && hasDates(tokensOf(sql)));
+    dateIndexes.set(schema, found);
+    return found;
+  }
+
   /** After an error that has ended the transaction, workerd fails each new savepoint with that error. */
   private hasEndedTransaction(error: unknown): boolean {
     try {
-      this.storage.transactionSync(() => undefined);
+      this.host.storage.transactionSync(() => undefined);
       return false;
     } catch (error_) {
       return messageOf(error_) === messageOf(error);
     }
   }
 
-  private run<Row extends SqlRow>(text: string, { returns }: Reading, bindings: Bindings): SqlCursor<Row> {
+  private run<Row extends SqlRow>(text: string, returns: boolean, bindings: Bindings): SqlCursor<Row> {
     this.isExecuting = true;
     try {
       const cursor = (this.inner as Sql).exec<Row>(text, ...bindings);
@@ -189,7 +246,29 @@ export class GuardedSql {
   }
 }
 
-/** Whether the writes of a text read the clock or chance, also through a definition. */
+/** Runs a text as it is, and calls `found` if a value such as `'now'` makes one of its writes read the clock. */
+export function execWatchingDates<Row extends SqlRow>(
+  sql: Sql,
+  text: string,
+  bindings: Bindings,
+  found: () => void,
+): SqlCursor<Row> {
+  const { statements, clockless, writes } = readingOf(text);
+  if (clockless === null || !writes) return sql.exec(text, ...bindings);
+  if (statements.length > 1) {
+    for (const earlier of statements.slice(0, -1)) execWatchingDates(sql, earlier.text, [], found).toArray();
+    return execWatchingDates(sql, (statements.at(-1) as Statement).text, bindings, found);
+  }
+  try {
+    return sql.exec(clockless, ...bindings);
+  } catch (error) {
+    if (!messageOf(error).includes(clockMark)) throw error;
+    found();
+    return sql.exec(text, ...bindings);
+  }
+}
+
+/** Whether the writes of a text call a function that always reads the clock or chance, also through a definition. */
 export function writesVarying(sql: Sql, text: string, bindings: Bindings): boolean {
   const varies = (name: string): boolean => name !== "last_insert_rowid";
   const kept = new Set([...readKept(sql)].filter(varies));
@@ -197,7 +276,7 @@ export function writesVarying(sql: Sql, text: string, bindings: Bindings): boole
     const { kind, tokens } = statement;
     const values = at === length - 1 ? bindings : [];
     if (kind !== "write") return false;
-    if (varyingCalls(tokens).some(varies) || (hasDates(tokens) && values.some(meansNow))) return true;
+    if (varyingCalls(tokens).some(varies)) return true;
     return kept.size > 0 && typeof reachedBy(sql, statement, kept, values) === "string";
   });
 }
@@ -267,10 +346,25 @@ function read(statements: readonly Statement[]): Reading {
     calls: callsIn(computing),
     keeps: callsIn(statements.filter((one) => !computes(one))),
     defines: statements.some(({ kind }) => kind === "define"),
-    hasDates: computing.some(({ tokens }) => hasDates(tokens)),
+    clockless: computing.some(({ tokens }) => hasDates(tokens)) ? aborting.map(clocklessOf).join(";\n") : null,
+    inserts: statements.flatMap(insertedBy),
     saysNow: computing.some(({ tokens }) => tokens.some(({ kind, value }) => kind === "string" && meansNow(value))),
     aborting: statements.some(({ text }, at) => text !== aborting[at]) ? aborting.join(";\n") : null,
   };
+}
+
+function clocklessOf(text: string): string {
+  const statementOf = (one: string): Statement => readStatements(one)[0] as Statement;
+  const statement = statementOf(text);
+  return computes(statement) ? withoutClock(statementOf(withColumnNames(statement))) : text;
+}
+
+/** An `INSERT` can succeed without a new row if it selects its rows, or if it has a way out of conflicts. */
+function insertedBy({ kind, tokens }: Statement): readonly string[] {
+  const words = tokens.flatMap(({ key, depth }) => (depth === 0 ? key : [])).join(" ");
+  const isCertain =
+    kind === "write" && /\binto\b.* values\b/.test(words) && !/\b(?:ignore|conflict|select)\b/.test(words);
+  return isCertain ? [tokens[writtenPosition(tokens)]?.value ?? ""] : [];
 }
 
 /** Whether a statement evaluates its expressions. A definition only stores them. */

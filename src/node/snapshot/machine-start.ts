@@ -13,7 +13,7 @@ import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
 import type { Bindings } from "../base/machine-sql.ts";
-import { writesVarying } from "../guard/guarded-sql.ts";
+import { execWatchingDates, writesVarying } from "../guard/guarded-sql.ts";
 import type { StartWorld } from "../guard/machine-guard.ts";
 import type { StateRecord } from "./state-record.ts";
 
@@ -141,11 +141,12 @@ export class MachineStart {
     if (this.skipped.has(text) || this.repeatsFirstRows(text, hash)) return sql.exec("SELECT 1 WHERE 0");
     const total = (): unknown => sql.exec("SELECT total_changes() AS total").toArray()[0]?.["total"];
     const before = total();
-    const cursor = machineSql.exec<Row>(text, ...bindings);
+    let readsClock = false as boolean;
+    const cursor = execWatchingDates<Row>(machineSql, text, bindings, () => (readsClock = true));
     this.writes.add(hash);
     if (total() === before) return cursor;
     this.changes.set(hash, text);
-    if (!this.varying.has(text)) this.varying.set(text, writesVarying(sql, text, bindings));
+    if (readsClock || !this.varying.has(text)) this.varying.set(text, readsClock || writesVarying(sql, text, bindings));
     return cursor;
   }
 

@@ -1,13 +1,13 @@
 /**
  * Checks deferred foreign keys at the end of a call, and like SQLite tolerates the violations that were there before.
  *
- * SQLite checks a deferred foreign key when its transaction commits. The leader undoes the transaction of each call
- * before it proposes the changes, so that check would never happen. Instead it counts the "orphans", the rows whose
- * parent is missing, and fails a call that has added any.
+ * SQLite checks a deferred foreign key when its transaction commits. That never happens to the call of a class, which the
+ * leader undoes before it proposes the changes, and it is too late for the command of a state machine. So the library
+ * counts the "orphans", the rows whose parent is missing, and fails a call that has added any.
  */
 
-import { quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import { quoted } from "./table-shape.ts";
+import type { Sql } from "../state-machine.ts";
 
 /** How many rows lack their parents, for the tables that have such rows. */
 export type Orphans = ReadonlyMap<string, number>;
