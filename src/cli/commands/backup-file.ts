@@ -75,7 +75,9 @@ async function* checkedExport(
   { connection }: Context,
   { prefix, revision }: Selection,
 ): AsyncGenerator<Uint8Array, End & Selection> {
-  const response = await connection.administer((admin) => admin.exportKeys({ prefix, revision }));
+  const response = await connection.administer((admin) =>
+    admin.exportKeys({ ...(prefix !== undefined && { prefix }), revision }),
+  );
   const checksum = new Checksum();
   let [head, tail] = ["", Buffer.alloc(0)];
   try {
@@ -225,7 +227,11 @@ export async function askOrWarn(message: string, output: Context["output"], yes:
 
 /** Returns the options that a restore from a file shares with one from the bucket. */
 export function importOptionsOf({ prefix, keepExisting, leaseTtl }: RestoreFlags): ImportOptions {
-  return { prefix, if_absent: keepExisting, lease_ttl: leaseTtl === undefined ? undefined : `${leaseTtl}ms` };
+  return {
+    ...(prefix !== undefined && { prefix }),
+    if_absent: keepExisting,
+    lease_ttl: leaseTtl === undefined ? undefined : `${leaseTtl}ms`,
+  };
 }
 
 export function keysOf(prefix: string): string {

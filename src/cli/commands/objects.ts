@@ -98,7 +98,11 @@ async function printObjects(className: string, flags: ListFlags, { connection, o
   // As for keys, a limit of 0 means no limit.
   let remaining = flags.limit === undefined || flags.limit === 0 ? Infinity : flags.limit;
   do {
-    const options = { prefix: flags.prefix, after, limit: Math.min(remaining, maxPageObjects) };
+    const options = {
+      ...(flags.prefix !== undefined && { prefix: flags.prefix }),
+      after,
+      limit: Math.min(remaining, maxPageObjects),
+    };
     const page = await connection.administer((admin) => admin.listObjects(className, options));
     for (const one of page.objects) {
       const { name, group, state, last_backup: last } = one;

@@ -542,7 +542,7 @@ function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output
     into,
     time,
     revision,
-    only,
+    ...(only !== undefined && { only }),
     exact,
     former,
     allow_empty: flags.allowEmpty,

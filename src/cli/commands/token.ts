@@ -203,12 +203,12 @@ function warn({ prefixes, warning }: Token, { output }: Context): void {
 function changeOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRequests }: Rights): TokenChange {
   const quotas = { keys: maxKeys, bytes: maxBytes, requests_per_second: maxRequests };
   const hasQuota = Object.values(quotas).some((quota) => quota !== undefined);
-  // JSON leaves out what is undefined.
+  const prefixes = allKeys === true ? "all" : prefix;
   return {
     role,
-    groups,
-    prefixes: allKeys === true ? "all" : prefix,
-    ...(typeof ttl === "number" ? { ttl: `${ttl}ms` } : { expires_at: ttl }),
+    ...(groups !== undefined && { groups }),
+    ...(prefixes !== undefined && { prefixes }),
+    ...(ttl !== undefined && (typeof ttl === "number" ? { ttl: `${ttl}ms` } : { expires_at: ttl })),
     ...(hasQuota && { quotas }),
   };
 }

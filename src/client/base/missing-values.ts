@@ -31,12 +31,22 @@ const narrowing: Readonly<Record<string, Narrowing>> = {
   lease: { without: "use no lease of yours", unless: ["ttlMs", "expiresAt", "keepLease", "token"], isNullable: true },
   group: { without: "use the default group" },
   map: { without: "send the whole values" },
+  only: { without: "restore all keys" },
+  backup: { without: "restore the last backup", unless: ["time"] },
+};
+
+/** The fields of a token. Without them, it has more rights, or has them for longer. */
+export const tokenLimits: Readonly<Record<string, Narrowing>> = {
+  groups: { without: "set no limit on groups" },
+  prefixes: { without: "set no limit on keys" },
+  ttl: { without: "set no expiry", unless: ["expires_at"] },
+  expires_at: { without: "set no expiry", unless: ["ttl"] },
 };
 
 /** Returns the message for the first such option, or undefined if there is none. */
-export function missingValueIn(options: object): string | undefined {
+export function missingValueIn(options: object, names = narrowing): string | undefined {
   const fields = options as Fields;
-  for (const [name, { without, unless = [], isNullable }] of Object.entries(narrowing)) {
+  for (const [name, { without, unless = [], isNullable }] of Object.entries(names)) {
     const isMissing = name in fields && (fields[name] === undefined || (fields[name] === null && !isNullable));
     if (isMissing && !unless.some((other) => Boolean(fields[other]))) return missing(name, fields[name], without);
   }

@@ -33,7 +33,7 @@ export interface Backup {
 
 export interface ExportOptions extends CallOptions {
   /** Exports only the keys with this prefix. */
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
   /** The revision at which the keys are read. Default: the latest. */
   readonly revision?: number | undefined;
 }
@@ -42,7 +42,7 @@ interface LoadOptions extends CallOptions {
   /** A repeated call with the same key resumes where the earlier one stopped. */
   readonly idempotencyKey?: string | undefined;
   /** The prefix of the new keys. */
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
   /** Keeps existing keys. */
   readonly if_absent?: boolean | undefined;
   /** Checks everything and writes nothing. */
@@ -78,7 +78,7 @@ export interface RestoreOptions extends LoadOptions {
   /** Restores the state at this revision, in place of `time`. */
   readonly revision?: number | undefined;
   /** Restores only the keys with this prefix. */
-  readonly only?: string | undefined;
+  readonly only?: string;
   /** Also deletes the keys that the backup does not have. */
   readonly exact?: boolean | undefined;
   /** Lets `exact` delete keys even if the backup has none. */

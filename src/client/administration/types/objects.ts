@@ -56,7 +56,7 @@ export type ObjectChoice = string | { readonly group: string };
 
 export interface ObjectListOptions extends CallOptions {
   /** Lists only the names that begin with it. */
-  readonly prefix?: string | undefined;
+  readonly prefix?: string;
   /** `next` of the previous page. */
   readonly after?: string | undefined;
   /** The size of the page, from 1 to 1,000. Default 100. */
@@ -108,7 +108,7 @@ export interface ObjectBackupResult extends ObjectIdentity {
 
 export interface ObjectRestoreOptions extends CallOptions {
   /** The id of a backup. Default: the last backup. */
-  readonly backup?: string | undefined;
+  readonly backup?: string;
   /** Selects the last backup up to this time, in RFC 3339. */
   readonly time?: string | undefined;
 }

@@ -55,13 +55,13 @@ export interface TokenChange {
   readonly name?: string | undefined;
   readonly role?: TokenRole | undefined;
   /** Names of groups, or the beginnings of names followed by `*`. */
-  readonly groups?: readonly string[] | undefined;
+  readonly groups?: readonly string[];
   /** The key prefixes that the token may use, or `"all"`. */
-  readonly prefixes?: readonly string[] | "all" | undefined;
+  readonly prefixes?: readonly string[] | "all";
   /** A duration such as `30d`. */
-  readonly ttl?: string | undefined;
+  readonly ttl?: string;
   /** A time in RFC 3339 or `never`, in place of `ttl`. */
-  readonly expires_at?: string | null | undefined;
+  readonly expires_at?: string | null;
   /** 0 removes a limit. */
   readonly quotas?: { readonly [Name in keyof Quotas]?: number | null | undefined } | undefined;
 }
