@@ -141,6 +141,28 @@ export function decodeCursor(text: string): Uint8Array | undefined {
   return bytes.subarray(1);
 }
 
+/** Ends the cursor of a reverse list. It is not base64url, so 0.9.0 refuses such a cursor instead of misreading it. */
+const reverseSuffix = ".r";
+
+/** The cursor of a list of keys, which also has the list's direction. */
+export function encodeListCursor(key: Uint8Array | null, reverse: boolean): string | null {
+  return key && encodeCursor(key) + (reverse ? reverseSuffix : "");
+}
+
+/**
+ * Where a list of keys continues. Undefined if the text is not a cursor, and empty text means the first page.
+ *
+ * @param reverse the caller's choice, which overrides the direction of the cursor
+ */
+export function decodeListCursor(
+  text: string,
+  reverse: boolean | undefined,
+): { readonly after: Uint8Array | null; readonly reverse: boolean } | undefined {
+  const wasReverse = text.endsWith(reverseSuffix);
+  const after = text === "" ? null : decodeCursor(wasReverse ? text.slice(0, -reverseSuffix.length) : text);
+  return after === undefined ? undefined : { after, reverse: reverse ?? wasReverse };
+}
+
 /** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */
 export function keyBeforePage(parameters: Parameters): Uint8Array | null {
   if (parameters.text("cursor") === "") return null;

@@ -7,7 +7,7 @@
  */
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
-import { decodeCursor, encodeCursor } from "../api/parameters.ts";
+import { cursorRule, decodeListCursor, encodeListCursor } from "../api/parameters.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
@@ -86,6 +86,9 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
     return bytes.length === 0 ? null : bytes;
   };
   const size = pageSizeIn(fields);
+  const chosen = fields.has("reverse") ? fields.flag("reverse") : undefined;
+  const { after, reverse } =
+    decodeListCursor(fields.text("cursor") ?? "", chosen) ?? fields.refuse("cursor", cursorRule);
   const { items, commonPrefixes, next, revision } = await store.query(
     "list",
     {
@@ -93,8 +96,8 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
       prefix: part("prefix") ?? nothing,
       start: part("start"),
       end: part("end"),
-      after: cursorIn(fields),
-      reverse: fields.flag("reverse"),
+      after,
+      reverse,
       delimiter: part("delimiter") ?? nothing,
       limit: Math.max(1, size),
       keysOnly: fields.flag("keys_only"),
@@ -110,7 +113,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
     entries: items.map(entryOf),
     commonPrefixes: commonPrefixes.map(textFromUtf8),
     commonPrefixBytes: commonPrefixes.map((prefix) => prefix.slice()),
-    cursor: next === null ? null : encodeCursor(next),
+    cursor: encodeListCursor(next, reverse),
     revision,
   };
 }
@@ -125,11 +128,6 @@ export async function history(store: StoreClient, key: Bytes, options: HistoryOp
   await reserveResult(store, entriesBytes(items));
   const last = more ? items.at(-1) : undefined;
   return { revisions: items.map(keyRevisionOf), cursor: last ? String(last.modRevision) : null, revision };
-}
-
-function cursorIn(fields: Fields): Uint8Array | null {
-  const text = fields.text("cursor") ?? "";
-  return text === "" ? null : (decodeCursor(text) ?? fields.refuse("cursor", "must come from an earlier page"));
 }
 
 /** Returns the size of the page, which the options determine as they do for the first page of the client's `list`. */

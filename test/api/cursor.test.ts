@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decodeCursor, encodeCursor } from "../../src/api/parameters.ts";
+import { decodeCursor, decodeListCursor, encodeCursor, encodeListCursor } from "../../src/api/parameters.ts";
 import { decodeBase64Url, encodeBase64, encodeBase64Url } from "../../src/bytes/base64.ts";
 
 test("a cursor encodes a key in characters that are safe in URLs", () => {
@@ -10,6 +10,18 @@ test("a cursor encodes a key in characters that are safe in URLs", () => {
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), (key) => {
       const cursor = encodeCursor(key);
       expect(decodeCursor(cursor)).toEqual(key);
+      expect(encodeURIComponent(cursor)).toBe(cursor);
+    }),
+  );
+});
+
+test("the cursor of a list has its direction, and the decoder of 0.9.0 refuses that of a reverse list", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), fc.boolean(), (after, reverse) => {
+      const cursor = encodeListCursor(after, reverse) ?? "";
+      expect(decodeListCursor(cursor, undefined)).toEqual({ after, reverse });
+      expect(decodeListCursor(cursor, !reverse)).toEqual({ after, reverse: !reverse });
+      expect(decodeCursor(cursor)).toEqual(reverse ? undefined : after);
       expect(encodeURIComponent(cursor)).toBe(cursor);
     }),
   );

@@ -124,12 +124,14 @@ describe("a list", () => {
     expect(await listedKeys(client, "reverse=true&start=b&end=c")).toEqual(["b/1", "b"]);
     const { cursor } = await list(client, "reverse=true&limit=3");
     expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["a"]);
+    expect(await listedKeys(client, `cursor=${cursor}`)).toEqual(["a"]);
+    expect(await listedKeys(client, `reverse=false&cursor=${cursor}`)).toEqual(["b/1", "c"]);
   });
 
-  test("returns the cursor that earlier releases return, which continues in either direction", async () => {
+  test("takes a cursor of 0.9.0 in either direction, and still returns it for an ascending list", async () => {
     const client = await filled("a", "b", "c");
     for (const reverse of [true, false]) {
-      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe("AWI");
+      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe(reverse ? "AWI.r" : "AWI");
       expect(await listedKeys(client, `reverse=${reverse}&cursor=AWI`)).toEqual([reverse ? "a" : "c"]);
     }
   });

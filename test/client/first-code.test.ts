@@ -1,6 +1,6 @@
 /** Tests that the first code that comes to mind gets errors that name its mistakes. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { connect, type Fetch, type RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
@@ -9,8 +9,7 @@ const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
 const raft = connect("http://localhost:8787", { fetch });
 
-test("a list warns if it gets the cursor of a reverse list without `reverse`, and of no other change of direction", async () => {
-  using warned = vi.spyOn(console, "warn").mockReturnValue();
+test("a list continues in the direction of its cursor, unless it gets `reverse`", async () => {
   const orders = raft.collection("orders/", z.number(), { keyType: "number" });
   for (const id of [1, 2, 3]) await orders.put(id, id);
   const secondPage = async (first: { reverse?: boolean }, second: { reverse?: boolean }) => {
@@ -21,9 +20,7 @@ test("a list warns if it gets the cursor of a reverse list without `reverse`, an
   expect(await secondPage({ reverse: true }, { reverse: false })).toEqual([3]);
   expect(await secondPage({}, {})).toEqual([3]);
   expect(await secondPage({}, { reverse: true })).toEqual([1]);
-  expect(warned).not.toHaveBeenCalled();
-  expect(await secondPage({ reverse: true }, {})).toEqual([3]);
-  expect(warned).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("Pass `reverse` for each page"));
+  expect(await secondPage({ reverse: true }, {})).toEqual([1]);
 });
 
 const fieldsOf = (write: Promise<unknown>): Promise<unknown> =>

@@ -77,7 +77,7 @@ describe("a range with the keys of the application", () => {
   test("has no turn in any page, count or transaction", async () => {
     for (const reverse of [false, true]) {
       const pages = [];
-      for await (const entry of raft.list({ limit: 1, reverse })) pages.push(entry);
+      for await (const entry of raft.list({ pageSize: 1, reverse })) pages.push(entry);
       expect(names(pages)).toEqual(reverse ? shown.toReversed() : shown);
     }
     expect(names(await raft.transaction((tx) => tx.list()))).toEqual(shown);

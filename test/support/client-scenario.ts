@@ -44,7 +44,7 @@ export async function useClient(raft: RaftClient, scope: string): Promise<string
   say("batch", written.filter((one) => !(one instanceof RaftError)).length, codeOf(written.at(-1)));
 
   const keys: string[] = [];
-  for await (const { key: found } of raft.list({ prefix: `${scope}/list/`, limit: 10 })) keys.push(found);
+  for await (const { key: found } of raft.list({ prefix: `${scope}/list/`, pageSize: 10 })) keys.push(found);
   say("list", keys.length, keys[0]?.endsWith("/10"), keys.at(-1)?.endsWith("/34"));
   say("taken", (await raft.take(key))?.valueBytes, await raft.take(key));
 

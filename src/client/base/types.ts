@@ -178,9 +178,9 @@ export interface ListOptions extends ReadOptions {
   readonly maxEntries?: number;
   /** The most entries of one page, from 1 to 1,000. Default: `maxEntries` up to 1,000, or else 100. It does not end a loop. */
   readonly pageSize?: number;
-  /** Another name for `pageSize`. A loop continues past it, and logs a warning: use `maxEntries` for a total. */
+  /** The size of a single page that you await. A loop refuses it: use `maxEntries` for a total, or `pageSize`. */
   readonly limit?: number;
-  /** The `cursor` of the previous page. Pass the same `reverse` again, or the list turns back. */
+  /** The `cursor` of the previous page. The list continues in its direction, unless you pass `reverse`. */
   readonly cursor?: string | null;
   /**
    * Reads the store as it was at this revision. To get all pages from one state, pass the first page's `revision` with

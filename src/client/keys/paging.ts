@@ -6,13 +6,13 @@
  * and ends after `maxEntries`.
  */
 
-import { invalid, warn } from "../base/arguments.ts";
+import { invalid } from "../base/arguments.ts";
 import type { ListOptions } from "../base/types.ts";
 
 /** The store's limit. */
 export const maxPageSize = 1000;
 
-type Paging = Pick<ListOptions, "maxEntries" | "pageSize" | "limit" | "cursor" | "revision" | "reverse">;
+type Paging = Pick<ListOptions, "maxEntries" | "pageSize" | "limit" | "cursor" | "revision">;
 
 interface Page {
   readonly entries: readonly unknown[];
@@ -46,10 +46,7 @@ export function listing<Options extends Paging, Found extends Page>(
   const first = (async () => {
     options = optionsOf();
     checkPaging(options);
-    warnOfLostReverse(options);
-    const page = await pageOf(options, read);
-    noteDirection(page.cursor, options);
-    return page;
+    return await pageOf(options, read);
   })();
   return Object.assign(first, {
     async *[Symbol.asyncIterator]() {
@@ -63,15 +60,19 @@ async function* entriesFrom<Options extends Paging, Found extends Page>(
   options: Options,
   read: ReadPage<Options, Found>,
 ): AsyncGenerator<unknown, void> {
+  // Some callers mean a total, and others the size of a page. Either guess would give the others a wrong result.
+  if ((options.limit ?? null) !== null) {
+    throw invalid(
+      `A loop over a list takes no \`limit\`. Use \`maxEntries: ${options.limit}\` to end the loop there, ` +
+        `or \`pageSize: ${options.limit}\` to read all entries.`,
+    );
+  }
   // All pages show one state. The `revision` of a page is the latest one, even if the page shows an earlier state.
   const revision = Number(options.revision) || first.revision;
-  const [limit, total] = [Number(options.limit) || Infinity, options.maxEntries ?? Infinity];
+  const total = options.maxEntries ?? Infinity;
   for (let [page, count] = [first, 0]; ;) {
-    for (const entry of page.entries) {
-      if (count === limit) warnOfPassedLimit(limit);
-      count += 1;
-      yield entry;
-    }
+    yield* page.entries;
+    count += page.entries.length;
     if (page.cursor === null || count >= total) return;
     page = await pageOf({ ...options, revision, cursor: page.cursor, maxEntries: total - count }, read);
   }
@@ -89,36 +90,4 @@ async function pageOf<Options extends Paging, Found extends Page>(
   // The store refuses a `limit` of 0, but even an empty page needs the revision.
   const page = await read({ ...rest, limit: 1 });
   return { ...page, entries: [], cursor: options.cursor ?? null };
-}
-
-/** `limit` is the size of a page, so it can't end the loop. */
-function warnOfPassedLimit(limit: number): void {
-  warn(
-    `A loop over a list continues past \`limit: ${limit}\`, because \`limit\` is only the size of a page. ` +
-      "Use `maxEntries` to end the loop there, or `pageSize` to read all entries.",
-  );
-}
-
-/**
- * The latest cursors of reverse lists. A program that passes such a cursor without `reverse` silently gets earlier keys
- * again. The cursor can't record its direction, because 0.9.0 must accept it, and programs turn back with it
- * on purpose. So the client remembers these and warns, which works in development, where one process reads both pages.
- */
-const reverseCursors = new Set<string>();
-const maxReverseCursors = 32;
-
-function noteDirection(cursor: string | null, { reverse }: Paging): void {
-  if (cursor === null) return;
-  reverseCursors.delete(cursor);
-  if (reverse === true) reverseCursors.add(cursor);
-  const [oldest = ""] = reverseCursors;
-  if (reverseCursors.size > maxReverseCursors) reverseCursors.delete(oldest);
-}
-
-function warnOfLostReverse({ cursor, reverse }: Paging): void {
-  if (reverse !== undefined || !reverseCursors.has(cursor ?? "")) return;
-  warn(
-    "A list without `reverse` got the cursor of a reverse list, so it returns the keys of earlier pages again. " +
-      "Pass `reverse` for each page. To turn back on purpose, pass `reverse: false`.",
-  );
 }

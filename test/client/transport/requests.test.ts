@@ -233,7 +233,7 @@ test("a loop over a past revision reads all pages at that revision", async () =>
   const { revision } = await raft.put("c", "old");
   await raft.txn({ success: [{ put: { key: "b", value: "new" } }, { delete: { key: "c" } }] });
   const values: string[] = [];
-  for await (const { value } of raft.list({ revision, limit: 1 })) {
+  for await (const { value } of raft.list({ revision, pageSize: 1 })) {
     values.push(new TextDecoder().decode(value ?? undefined));
   }
   expect(values).toEqual(["old", "old", "old"]);

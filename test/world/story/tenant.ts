@@ -73,7 +73,7 @@ export class Tenant {
     const own =
       prefixes.length === 0 ? [""] : prefixes.flatMap((prefix) => [prefix, privateRoot + escapedName(prefix)]);
     for (const prefix of own) {
-      for await (const entry of raft.list({ prefix, limit: 1000 })) {
+      for await (const entry of raft.list({ prefix, pageSize: 1000 })) {
         const [secret = this.secret] = /secret of \w+/.exec(entry.text() ?? "") ?? [];
         assert.equal(secret, this.secret, `${this.name} can read ${entry.key}`);
         // Private keys hold times and random ids. The repeated calls above show what they mean.
