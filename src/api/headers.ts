@@ -9,6 +9,7 @@
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { writeExactJson } from "../bytes/exact-json.ts";
+import { jsonLossOf, lossOverRpc } from "../bytes/json-loss.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
 import type { IdempotencyKey } from "../cluster/base/idempotency.ts";
@@ -132,9 +133,9 @@ export function metadataOfHeaders(headers: Headers): string {
 /** The text to store for a value in a JSON body. Empty for undefined and null. */
 export function metadataOfJson(value: unknown, refuse: Refuse): string {
   if (value === undefined || value === null) return "";
-  // RPC passes these on, and their JSON is `{}`.
-  if (value instanceof Map || value instanceof Set) refuse("metadata", "must be JSON, not a Map or a Set");
   if (isHuge(value)) refuse("metadata", tooLong);
+  const loss = lossOverRpc(value, jsonLossOf);
+  if (loss !== undefined) refuse("metadata", loss.slice(0, -1));
   const json = writeExactJson(value) ?? refuse("metadata", "must be JSON");
   const text = json.length > maxMetadataBytes ? json : json.replaceAll(beyondAscii, escaped);
   if (text.length <= maxMetadataBytes) return text;

@@ -91,7 +91,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
       given("put", 2, value);
       const nowMs = Date.now();
       const expiration = expirationOf(options ?? {}, nowMs);
-      const metadata = await metadataText(options ?? {});
+      const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
       await holdingAnswers(this.#store(writes), [name, value, options], (store) =>

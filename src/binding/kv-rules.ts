@@ -6,8 +6,8 @@
  * the store would allow more. They throw a `KvError`, whose cause reaches the caller unchanged.
  */
 
+import { lossOverRpc } from "../bytes/json-loss.ts";
 import type { RequestMemory } from "../api/body/request-memory.ts";
-import { warn } from "../client/base/arguments.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
 import { isHuge } from "../support/size.ts";
 import { largeValueAdvice } from "../support/large-values.ts";
@@ -148,38 +148,19 @@ function ttlOf(expirationTtl: unknown): number {
 }
 
 /** The metadata as JSON text. Empty if there is none. */
-export async function metadataText({ metadata }: PutOptions): Promise<string> {
+export function metadataText({ metadata }: PutOptions): string {
   if (metadata === undefined || metadata === null) return "";
-  const text = jsonOf(await withToJson(modestMetadata(metadata)));
+  if (isHuge(metadata)) throw complain("PUT", 413, `Metadata length exceeds limit of ${maxMetadataBytes}.`);
+  const loss = lossOverRpc(metadata);
+  if (loss !== undefined) {
+    throw new KvError(
+      new TypeError(`The metadata ${loss} Or wrap the binding in kvNamespace() of durable-raft/client.`),
+    );
+  }
+  const text = jsonOf(metadata);
   const { length } = encoder.encode(text);
   if (length <= maxMetadataBytes) return text;
   throw complain("PUT", 413, `Metadata length of ${length} exceeds limit of ${maxMetadataBytes}.`);
-}
-
-function modestMetadata(metadata: unknown): unknown {
-  if (isHuge(metadata)) throw complain("PUT", 413, `Metadata length exceeds limit of ${maxMetadataBytes}.`);
-  return metadata;
-}
-
-/** RPC turns an object's own `toJSON` into a call to the other Worker, whose promise `JSON.stringify` would write as `{}`. */
-async function withToJson(value: unknown, name = "", outer: readonly unknown[] = []): Promise<unknown> {
-  if (typeof value === "function") return undefined;
-  if (typeof value !== "object" || value === null || outer.includes(value)) return value;
-  const fields = value as Record<string, unknown>;
-  const { toJSON } = fields;
-  if (Object.hasOwn(value, "toJSON") && typeof toJSON === "function") {
-    warn("Over RPC, toJSON of metadata runs without `this`. Wrap the binding in kvNamespace() of durable-raft/client.");
-    const result = await (toJSON as (name: string) => Promise<unknown>)(name).catch((error: unknown) => {
-      throw new KvError(
-        new TypeError(`toJSON of the metadata failed. Wrap the binding in kvNamespace(). ${String(error)}`),
-      );
-    });
-    return modestMetadata(result);
-  }
-  for (const [field, member] of Object.entries(fields)) {
-    if (member instanceof Object) fields[field] = await withToJson(member, field, [...outer, value]);
-  }
-  return value;
 }
 
 function jsonOf(metadata: unknown): string {

@@ -37,7 +37,18 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
   ["ttlMs must be a whole number from 1 to 9000000000000.", (store) => put(store, "a", "1", { ttlMs: -1 })],
   ["metadata must be JSON.", (store) => put(store, "a", "1", { metadata: any(() => 1) })],
   ["metadata must be JSON.", (store) => put(store, "a", "1", { metadata: any(itself) })],
-  ["metadata must be JSON, not a Map or a Set.", (store) => put(store, "a", "1", { metadata: any(new Map([[1, 2]])) })],
+  [
+    "metadata has NaN in `sizes[1]`, which JSON can't store. Use null or text.",
+    (store) => put(store, "a", "1", { metadata: { sizes: [1, NaN] } }),
+  ],
+  [
+    "metadata has the method `price.toJSON`, which can't run over RPC. Pass its result instead.",
+    (store) => put(store, "a", "1", { metadata: any({ price: { toJSON: () => 1 } }) }),
+  ],
+  [
+    "metadata is a Map, which JSON can't store. Use Object.fromEntries(map).",
+    (store) => put(store, "a", "1", { metadata: any(new Map([[1, 2]])) }),
+  ],
   ["expiresAt is in the past.", (store) => put(store, "a", "1", { expiresAt: new Date(0) })],
   [
     `The argument has an unknown field ifVersion: use ${putOptions}.`,

@@ -27,7 +27,7 @@ const steps: readonly Step[] = [
   ["put null", (kv) => unchecked(kv)["put"]?.("g", null)],
   ["put an object", (kv) => unchecked(kv)["put"]?.("h", { a: 1 })],
   ["put nothing", (kv) => kv.put("empty", "")],
-  ["put metadata with toJSON", (kv) => metadataAfter(kv, { p: [{ toJSON: () => "9.99" }], at: new Date(0), f: soon })],
+  ["put metadata with a date and a function", (kv) => metadataAfter(kv, { at: new Date(0), f: soon })],
   ["get text", (kv) => kv.get("a")],
   ["get as text", (kv) => kv.get("a", "text")],
   ["get json", (kv) => kv.get("b", "json")],

@@ -27,7 +27,7 @@ export interface ErrorDetails {
 export class RaftError extends Error {
   /** Always `"RaftError"`. */
   override readonly name = "RaftError";
-  /** A code of the store, such as `precondition_failed`, or a {@link ClientCode}. A {@link Collection} has two more. */
+  /** A code of the store, such as `precondition_failed`, or a {@link ClientCode}. A {@link Collection} has three more. */
   readonly code: string;
   /** True if a write may have taken effect, or still may. See docs/build/retries.md. */
   readonly ambiguous: boolean;

@@ -6,10 +6,10 @@
  * this class for single keys, and for the ranges of lists and watches.
  */
 
-import { invalid, warnOfCollection } from "../base/arguments.ts";
+import { invalid } from "../base/arguments.ts";
 import { RaftError } from "../base/errors.ts";
 import type { Span } from "../base/types.ts";
-import type { CollectionListOptions, CollectionOptions } from "./collection-types.ts";
+import type { CollectionOptions } from "./collection-types.ts";
 
 interface Selection {
   readonly key?: unknown;
@@ -42,8 +42,18 @@ export class CollectionKeys {
       if (Number.isSafeInteger(number)) return this.#prefix + sortable(number);
       throw this.#refusal("A key", `a whole number between -2^53 and 2^53, but is ${shown(key)}`);
     }
-    if (typeof key === "string" || Number.isFinite(key)) return this.#prefix + String(key);
-    throw this.#refusal("A key", "text or a number");
+    if (typeof key === "string" || (this.#type === "string" && Number.isFinite(key))) return this.#prefix + String(key);
+    if (!Number.isFinite(key)) throw this.#refusal("A key", "text or a number");
+    throw invalid(
+      `The key ${shown(key)} of ${shown(this.#prefix)} is a number, but as text 9 would come after 10. Give the collection ` +
+        '`keyType: "number"` if it is new, or `keyType: "string"` if it already has keys.',
+    );
+  }
+
+  /** The store's key under which a collection without `keyType: "number"` has this numeric key, if that is another one. */
+  unpadded(key: unknown): string | undefined {
+    const plain = this.#prefix + String(numberOf(key));
+    return this.#type !== "number" || plain === this.stored(key) ? undefined : plain;
   }
 
   /** Returns the collection's key, or an error for a key that a collection with numeric keys can't have written. */
@@ -52,8 +62,7 @@ export class CollectionKeys {
     if (this.#type !== "number") return text;
     const number = /^-\d+$/.test(text) ? Number(BigInt(text.slice(1)) - complement) : Number(text);
     if (Number.isSafeInteger(number) && sortable(number) === text) return number;
-    const message = `The key ${shown(stored)} was not written with \`keyType: "number"\`, which stores ${digits} digits. Put its value through this collection, and delete the old key.`;
-    return new RaftError("invalid_stored_value", message, { facts: { key: stored, field: "", issues: [] } });
+    return notPadded(stored);
   }
 
   /** The range of a list. */
@@ -77,27 +86,6 @@ export class CollectionKeys {
     return { prefix: "prefix" in options ? this.#part(options.prefix) : this.#prefix };
   }
 
-  /**
-   * Warns if a list depends on the order of numbers that are stored as text, where 9 comes after 10. It looks at the
-   * listed keys and not at the writes, because another program may have written them. There is no warning if less than
-   * half of the keys are numbers, as when a random id consists of digits by chance. Padded numbers get none either,
-   * because they sort correctly.
-   */
-  checkOrder(options: CollectionListOptions<string | number>, listed: readonly { readonly key: unknown }[]): void {
-    if (this.#type !== undefined) return;
-    const bounds = [options.start ?? "", options.end ?? ""].filter((bound) => bound !== "");
-    const isCut = (options.limit ?? options.maxEntries ?? options.pageSize ?? Infinity) < Infinity;
-    if (options.reverse !== true && bounds.length === 0 && !isCut) return;
-    const keys = (listed.length > 0 ? listed.map(({ key }) => key) : bounds).map(String);
-    const numbers = keys.filter((key) => decimal.test(key));
-    if (numbers.length === 0 || 2 * numbers.length < keys.length || numbers.some((key) => /^0\d/.test(key))) return;
-    warnOfCollection(
-      this.#prefix,
-      "This collection lists numbers in text order, where 9 comes after 10. For numeric order, copy its " +
-        'entries to a collection with `keyType: "number"`. If text order is right, declare `keyType: "string"`.',
-    );
-  }
-
   #part(prefix: unknown): string {
     if (this.#type !== "number") return this.stored(prefix);
     if (prefix === "") return this.#prefix;
@@ -118,6 +106,11 @@ export class CollectionKeys {
   #refusal(subject: string, expected: string): RaftError {
     return invalid(`${subject} of ${shown(this.#prefix)} must be ${expected}.`);
   }
+}
+
+export function notPadded(stored: string): RaftError {
+  const message = `The key ${shown(stored)} was not written with \`keyType: "number"\`, which stores ${digits} digits. Use \`keyType: "string"\`, or put its value through this collection and delete the old key.`;
+  return new RaftError("invalid_stored_value", message, { facts: { key: stored, field: "", issues: [] } });
 }
 
 /**

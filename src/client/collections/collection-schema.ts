@@ -10,16 +10,8 @@
  * "misread" otherwise.
  */
 
-import {
-  copyOf,
-  differences,
-  fieldAt,
-  isEqual,
-  lossyText,
-  type Path,
-  pathText,
-  withFields,
-} from "./collection-paths.ts";
+import { pathText } from "../../bytes/json-loss.ts";
+import { copyOf, differences, fieldAt, isEqual, lossyText, type Path, withFields } from "./collection-paths.ts";
 import { RaftError } from "../base/errors.ts";
 import type { ClientEntry } from "../base/types.ts";
 
@@ -87,7 +79,7 @@ export class KeySchema {
   async encode(given: unknown): Promise<unknown> {
     const output = await this.parse(given);
     const json = await this.jsonOf(output);
-    this.refuseMisread(await this.misread(json, output));
+    this.refuseMisread((await this.misread(json, output)).paths);
     return json;
   }
 
@@ -112,9 +104,10 @@ export class KeySchema {
   }
 
   /** The fields of the JSON that are invalid, or do not read as those of `output`. */
-  async misread(json: unknown, output: unknown): Promise<Path[]> {
+  async misread(json: unknown, output: unknown): Promise<{ readonly paths: Path[]; readonly isInvalid: boolean }> {
     const { value, issues } = await this.#checkConverting(json, asDate);
-    return issues.length > 0 ? issues.map(({ path }) => path) : differences(value, output);
+    const isInvalid = issues.length > 0;
+    return { paths: isInvalid ? issues.map(({ path }) => path) : differences(value, output), isInvalid };
   }
 
   /**

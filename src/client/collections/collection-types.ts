@@ -7,7 +7,7 @@ import type { ClientEntry, ListOptions, WatchOptions } from "../base/types.ts";
 import type { TransactionListOptions } from "../transactions/transaction.ts";
 import type { Updated, UpdatePutOptions } from "../transactions/update.ts";
 
-/** A number stands for its digits. */
+/** A number needs a `keyType`. */
 export type CollectionKey = string | number;
 
 /** The key argument of a collection that returns keys of the type `Key`. Numeric keys also take the sum of an `increment`. */
@@ -15,12 +15,12 @@ export type CollectionKeyInput<Key> = CollectionKey | (Key extends number ? bigi
 
 export interface CollectionOptions {
   /**
-   * By default keys are text, and a list warns if its result depends on the order of numbers. `"string"` turns that
-   * warning off.
+   * By default keys are text, and a number as a key is refused. With `"string"`, a number stands for its digits, so 9
+   * comes after 10.
    *
    * With `"number"`, keys are whole numbers in numeric order. They are stored with 16 digits, so 9 becomes
-   * `0000000000000009`, and -1 becomes `-9999999999999999`. Copy existing keys to such names, because lists and watches
-   * treat a key of another form like an invalid value.
+   * `0000000000000009`, and -1 becomes `-9999999999999999`. Move existing keys to such names, because a key of
+   * another form counts as an invalid value.
    */
   readonly keyType?: "string" | "number";
 }

@@ -6,9 +6,9 @@
  * `in(tx)` offers the same within a transaction.
  */
 
-import { checkArguments, checked, invalid, warnOfCollection } from "../base/arguments.ts";
+import { checkArguments, checked, invalid } from "../base/arguments.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";
-import { CollectionKeys } from "./collection-keys.ts";
+import { CollectionKeys, notPadded } from "./collection-keys.ts";
 import { KeySchema, type StandardSchema } from "./collection-schema.ts";
 import type * as own from "./collection-types.ts";
 import { updatedJson } from "./collection-update.ts";
@@ -33,6 +33,7 @@ import type { RaftWatch } from "../watches/watch.ts";
 
 type Watching<Message> = Opening<own.CollectionWatch<Message>, Message>;
 type OnInvalid = own.CollectionRange["onInvalid"];
+type Reader = (key: string) => Promise<types.ClientEntry | null>;
 /** Updates an entry, which is null if the key is missing. */
 type EntryUpdate = (
   key: string,
@@ -70,7 +71,8 @@ function revised(earlier: types.Operation | undefined, operation: types.Operatio
 
 /** The methods of the client that a collection calls. */
 interface Store {
-  get(key: string, options?: types.GetOptions): Promise<types.ClientEntry | null>;
+  get(key: string, options?: types.GetOptions & CallOptions): Promise<types.ClientEntry | null>;
+  getMany(keys: string[], options?: types.GetOptions): Promise<(types.ClientEntry | null)[]>;
   list(options: types.ListOptions): Promise<types.ListResult<types.ClientEntry>>;
   putJson(key: string, value: unknown, options: types.PutOptions): Promise<types.PutResult<types.ClientEntry>>;
   delete(key: string, options?: types.DeleteOptions): Promise<types.DeleteResult<types.ClientEntry>>;
@@ -117,7 +119,11 @@ export class Collection<Output, Input = Output, Key extends string | number = st
 
   /** Returns a key's value, or null if the key does not exist. */
   async get(key: own.CollectionKeyInput<Key>, options?: types.GetOptions & CallOptions): Promise<Output | null> {
-    return await this.read(await this.client.get(this.keys.stored(key), options));
+    const [stored, unpadded] = [this.keys.stored(key), this.keys.unpadded(key)];
+    if (unpadded === undefined) return await this.read(await this.client.get(stored, options));
+    const [entry = null, other] = await this.client.getMany([stored, unpadded], options);
+    if (entry === null && other) throw notPadded(unpadded);
+    return await this.read(entry);
   }
 
   /** Replaces a key's value and its TTL. It takes the schema's input. */
@@ -127,27 +133,27 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult<types.ClientEntry>> {
     const given = checked(options);
-    return await this.client.putJson(this.keys.stored(key), await this.schemaOf(key).encode(value), given);
+    const json = await this.schemaOf(key).encode(value);
+    if (given.ifAbsent === true || given.ifRevision === 0) await this.refuseUnpadded(key, this.reader(given));
+    return await this.client.putJson(this.keys.stored(key), json, given);
   }
 
   /**
    * Like the client's `update`. Fields that `modify` does not change keep their stored JSON, including those that the
    * schema hides.
    *
-   * If `modify` returns a copy of a nested object, such as `{ ...item }`, the update looks for the original by its `id`
-   * or its unchanged fields, and logs a warning once if it has to guess. To notice such copies, it may pass objects
-   * whose fields are getters. `console.log` shows these as `[Getter/Setter]`, so log the result of `get` or `update`
-   * instead.
+   * Hidden data follows an object and its spreads, wherever `modify` puts them. It travels in properties whose keys are
+   * symbols, which `console.log` and deep comparisons can see.
    *
-   * Hidden data follows an object wherever `modify` puts it. A named field keeps its hidden data unless its `id`
-   * changes, and an element of an array keeps it if its `id` or its whole content is unchanged.
+   * @throws `hidden_data` if `modify` may have replaced such an object with a deep clone or a literal, or has changed a
+   *   list that the schema shows only in part. Nothing is stored then.
    */
   update<Result extends Updated<Output | Input>>(
     key: own.CollectionKeyInput<Key>,
     modify: own.CollectionModify<Output, Result>,
     options: UpdateOptions = {},
   ): Promise<own.CollectionUpdated<Output, Result>> {
-    return this.updateWith(this.updateEntry, key, modify, options);
+    return this.updateWith(this.updateEntry, this.reader(options), key, modify, options);
   }
 
   /** Deletes a key. A missing key is not an error: `deleted` is then 0. */
@@ -155,12 +161,16 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     key: own.CollectionKeyInput<Key>,
     options?: types.DeleteOptions & CallOptions,
   ): Promise<types.DeleteResult<types.ClientEntry>> {
-    return await this.client.delete(this.keys.stored(key), options);
+    const result = await this.client.delete(this.keys.stored(key), options);
+    if (result.deleted === 0) await this.refuseUnpadded(key, this.reader(options));
+    return result;
   }
 
   /** Returns the milliseconds until a key expires, `Infinity` if it has no TTL, or null if it does not exist. */
   async getTtl(key: own.CollectionKeyInput<Key>, options?: CallOptions): Promise<number | null> {
-    return await this.client.getTtl(this.keys.stored(key), options);
+    const ttlMs = await this.client.getTtl(this.keys.stored(key), options);
+    if (ttlMs === null) await this.refuseUnpadded(key, this.reader(options));
+    return ttlMs;
   }
 
   /** Lets the key expire `ttlMs` from now, or never with `Infinity`. Returns false if the key does not exist. */
@@ -169,7 +179,9 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     ttlMs: number,
     options?: types.WriteOptions & CallOptions,
   ): Promise<boolean> {
-    return await this.client.setTtl(this.keys.stored(key), ttlMs, options);
+    const exists = await this.client.setTtl(this.keys.stored(key), ttlMs, options);
+    if (!exists) await this.refuseUnpadded(key, this.reader(options));
+    return exists;
   }
 
   /** Like the client's `list`: `await` returns one page, and `for await` yields the entries of all pages. */
@@ -191,7 +203,6 @@ export class Collection<Output, Input = Output, Key extends string | number = st
           page = await this.client.list({ ...wanted, ...next });
           found.push(...(await this.readAll(page.entries, onInvalid)));
         }
-        if (rest.cursor === given.cursor) this.keys.checkOrder(given, found);
         return { entries: found, cursor: page.cursor, revision };
       },
     );
@@ -231,19 +242,21 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       }
       return step.result;
     };
+    const reader: Reader = (stored) => tx.get(stored);
     const schemaIn = (id: KeyId): StandardSchema => ({
       "~standard": { validate: (value) => tx.order.check(id, () => this.schema["~standard"].validate(value)) },
     });
     return {
-      get: (key) => tx.track(tx.get(this.keys.stored(key)).then((entry) => this.read(entry))),
+      get: (key) =>
+        tx.track(
+          tx.get(this.keys.stored(key)).then(async (entry) => {
+            if (entry === null) await this.refuseUnpadded(key, reader);
+            return await this.read(entry);
+          }),
+        ),
       list: async (options = {}) => {
-        const given = checkedKeys(options);
-        const { onInvalid, prefix, start, end, ...rest } = given;
-        const found = await tx.track(
-          this.listIn(tx, { ...rest, ...this.keys.range({ prefix, start, end }) }, onInvalid),
-        );
-        this.keys.checkOrder(given, found);
-        return found;
+        const { onInvalid, prefix, start, end, ...rest } = checkedKeys(options);
+        return await tx.track(this.listIn(tx, { ...rest, ...this.keys.range({ prefix, start, end }) }, onInvalid));
       },
       put: (key, value, options = {}) =>
         tx.inOrder(this.keys.stored(key), async (id) => {
@@ -256,6 +269,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
           const given = checked(options, updatePutOptions);
           return this.updateWith(
             updateEntry,
+            reader,
             key,
             (value) => tx.order.during(() => modify(value)),
             given,
@@ -285,6 +299,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
 
   private async updateWith(
     update: EntryUpdate,
+    reader: Reader,
     key: own.CollectionKeyInput<Key>,
     modify: (value: never) => unknown,
     options: UpdateOptions,
@@ -292,9 +307,22 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   ): Promise<Output> {
     checkArguments({ work: modify });
     const schema = this.schemaOf(key, standard);
-    const report = (message: string): void => warnOfCollection(this.prefix, message);
-    const json = await update(this.keys.stored(key), (entry) => updatedJson(schema, entry, modify, report), options);
+    const change = async (entry: types.ClientEntry | null): Promise<unknown> => {
+      if (entry === null) await this.refuseUnpadded(key, reader);
+      return await updatedJson(schema, entry, modify);
+    };
+    const json = await update(this.keys.stored(key), change, options);
     return (json === undefined ? undefined : await schema.decode(json)) as Output;
+  }
+
+  /** A numeric key that seems to be missing may have been stored before the collection got its `keyType`. */
+  private async refuseUnpadded(key: own.CollectionKeyInput<Key>, reader: Reader): Promise<void> {
+    const unpadded = this.keys.unpadded(key);
+    if (unpadded !== undefined && (await reader(unpadded)) !== null) throw notPadded(unpadded);
+  }
+
+  private reader(options?: CallOptions): Reader {
+    return (stored) => this.client.get(stored, { signal: options?.signal, timeoutMs: options?.timeoutMs });
   }
 
   private async openWatch(options: own.CollectionWatchOptions<Key>): Promise<own.CollectionWatch<unknown>> {

@@ -7,14 +7,16 @@
  */
 
 import { maxValueBytes, utf8 } from "../base/bytes.ts";
-import { RaftError } from "../base/errors.ts";
-import { checkOpaque, entryMethods, isObject, jsonText } from "../base/json.ts";
+import { hasCode, messageOf, RaftError } from "../base/errors.ts";
+import { entryMethods, isObject, jsonText, strictJsonText } from "../base/json.ts";
 
 type Fields = Record<string, unknown>;
 
 interface Outcome extends Fields {
   readonly result?: unknown;
   readonly error?: string;
+  /** Names the field that JSON would have lost. */
+  readonly reason?: string;
   /** The paths of the byte arrays, which JSON has turned into objects of numbers. */
   readonly bytes?: readonly (readonly string[])[];
 }
@@ -25,25 +27,18 @@ interface Outcome extends Fields {
  */
 export function outcomeOf(result: unknown): string {
   if (result === undefined) return "{}";
-  const paths = new Map<unknown, string[]>();
   const bytes: string[][] = [];
   try {
-    const json = jsonText(result, function (this: unknown, name, value) {
-      const path = paths.get(this)?.concat(name) ?? ["result"];
-      if (isObject(value)) paths.set(value, path);
-      if (!(value instanceof Uint8Array)) return checkOpaque(name, value);
-      bytes.push(path);
-      return value;
-    });
+    const json = strictJsonText(result, "It", (path) => bytes.push(["result", ...path.map(String)]));
     const text = `{"result":${json}${bytes.length === 0 ? "" : `,"bytes":${jsonText(bytes)}`}}`;
     return utf8(text).length <= maxValueBytes ? text : failedOutcome("too_large");
-  } catch {
-    return failedOutcome("invalid_body");
+  } catch (error) {
+    return failedOutcome("invalid_body", hasCode(error, "invalid_parameter") ? messageOf(error) : undefined);
   }
 }
 
-export function failedOutcome(error: string): string {
-  return jsonText({ error });
+export function failedOutcome(error: string, reason?: string): string {
+  return jsonText({ error, reason });
 }
 
 export function resultIn(text: string): unknown {
@@ -53,7 +48,7 @@ export function resultIn(text: string): unknown {
     const reason = ["too_large", "invalid_body"].includes(error)
       ? "A result must be JSON of less than 1 MiB. In place of a Response, return its data."
       : "The store refused it.";
-    throw new RaftError(error, `The work has run, but its result was not stored. ${reason}`);
+    throw new RaftError(error, `The work has run, but its result was not stored. ${outcome.reason ?? reason}`);
   }
   for (const path of bytes) restoreBytes(outcome, path);
   return outcome.result;

@@ -17,7 +17,7 @@ import type { CollectionChange, CollectionWatchOptions } from "../collections/co
 import { isUnserved, RaftError } from "../base/errors.ts";
 import type { CallOptions } from "../transport/http.ts";
 import type { InitialMessage, InitialWatchOptions } from "./initial-watch.ts";
-import { checkOpaque, isObject, jsonText } from "../base/json.ts";
+import { isObject, jsonText, strictJsonText } from "../base/json.ts";
 import { Limit } from "../base/limit.ts";
 import type { Change, ClientEntry } from "../base/types.ts";
 
@@ -174,7 +174,7 @@ function shownValue(entry: ClientEntry): { readonly value: unknown; readonly enc
 
 /** JSON has no line ends, so a key or a value can't begin another field. */
 function eventOf(event: string, data: object): string {
-  return `event: ${event}\ndata: ${jsonText(data, checkOpaque)}\n\n`;
+  return `event: ${event}\ndata: ${strictJsonText(data, "The event")}\n\n`;
 }
 
 /** Logs the error, and returns its event. A message may name addresses and values, so the browser gets only the code. */

@@ -215,7 +215,7 @@ describe("a response for an EventSource", () => {
     await Promise.all([raft.putJson("users/7", {}), raft.putJson("users/70", {})]);
     const [request, onInvalid] = [new Request("http://localhost/live"), vi.fn<() => void>()];
     const events = new EventReader(
-      await watchResponse(request, users, { key: 7, onInvalid, map: ({ name }) => Promise.resolve(name) }),
+      await watchResponse(request, users, { key: "7", onInvalid, map: ({ name }) => Promise.resolve(name) }),
     );
     await raft.putJson("users/7", { name: 1 });
     expect(await read(events, 4)).toEqual(["reset", "put 7 Ada", "current", "delete 7"]);

@@ -135,9 +135,9 @@ test.each<[string, readonly unknown[], string]>([
   ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` is null"],
   ["copy", ["a", "b", { revision: Number.NaN }], "revision must be an integer"],
   ["move", ["a", "\uD800"], "unpaired surrogate"],
-  ["putJson", ["a", Promise.resolve(1)], "serialized as JSON"],
-  ["putJson", ["a", new Map([[1, 2]])], "serialized as JSON"],
-  ["put", ["a", "1", { metadata: new Map([[1, 2]]) }], "serialized as JSON"],
+  ["putJson", ["a", Promise.resolve(1)], "is a promise"],
+  ["putJson", ["a", new Map([[1, 2]])], "is a Map"],
+  ["put", ["a", "1", { metadata: new Map([[1, 2]]) }], "is a Map"],
   ["batch", [["a"]], "An operation must be an object"],
   ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
   ["history", [".."], "invalid_key"],
@@ -172,7 +172,7 @@ test.each([
 const loose = raft as unknown as Loose;
 const looseOf = (options: object): RaftClient => connect({ fetch, ...options });
 
-test.each<[string, () => unknown, string?]>([
+test.each<[string, () => unknown]>([
   ["numbers as text", () => looseOf({ timeoutMs: "5000", attempts: "3" }).put("a", "1")],
   ["no repetition", () => looseOf({ attempts: 0 }).get("a")],
   ["no bookmark", () => looseOf({ bookmark: null }).get("a", { consistency: "stale" })],
@@ -182,14 +182,10 @@ test.each<[string, () => unknown, string?]>([
   ["any mode of the cache", () => looseOf({ cache: "no-cache" }).get("a")],
   ["a wait as text", () => loose["withLock"]?.("text", work, { waitMs: "5000" })],
   ["an open bound", () => loose["deleteMany"]?.({ start: "z" })],
-  ["a map in a field", () => raft.putJson("a", { cache: new Map() }), "as {}"],
-])("a program can pass %s", async (_, call, warning) => {
-  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+])("a program can pass %s", async (_, call) => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
   await call();
-  await call();
-  expect(warn).toHaveBeenCalledTimes(warning === undefined ? 0 : 1);
-  expect(warn.mock.calls.join()).toContain(warning ?? "");
-  warn.mockRestore();
+  expect(warn).not.toHaveBeenCalled();
 });
 
 test("a timeout as text is not joined to other numbers", async () => {

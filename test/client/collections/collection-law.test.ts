@@ -1,5 +1,6 @@
-/** Tests the law of a collection's update: it stores what the same change would give on the stored JSON, or else it warns. */
+/** Tests the law of a collection's update: it stores what the same change would give on the stored JSON, or it refuses. */
 
+import { isDeepStrictEqual } from "node:util";
 import { type } from "arktype";
 import * as fc from "fast-check";
 import * as v from "valibot";
@@ -7,6 +8,7 @@ import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import { KeySchema, type StandardSchema } from "../../../src/client/collections/collection-schema.ts";
 import { updatedJson } from "../../../src/client/collections/collection-update.ts";
+import { hasCode } from "../../../src/client/base/errors.ts";
 import { draftOf, valueText } from "../../../src/client/transactions/drafts.ts";
 import { isLong } from "../../support/extent.ts";
 
@@ -18,15 +20,11 @@ type Any = any;
 async function updated(schema: StandardSchema, stored: unknown, change: (value: Any) => unknown) {
   const key = Uint8Array.of(107);
   const { entry } = draftOf(key, JSON.stringify(stored).replaceAll(/"#(.+?)"/g, "$1"), {});
-  const warnings: string[] = [];
-  const text = valueText(
-    key,
-    await updatedJson(new KeySchema(schema, "k"), entry, change, (one) => void warnings.push(one)),
-  );
+  const text = valueText(key, await updatedJson(new KeySchema(schema, "k"), entry, change));
   const json = JSON.parse(text, (_, value, { source }: Any = {}) =>
     typeof value === "number" && String(value) !== source ? `#${source}` : value,
   );
-  return { json, warnings };
+  return { json };
 }
 
 const withTotal = <One extends { count: number }>(one: One) => ({ ...one, total: 2 * one.count });
@@ -155,11 +153,8 @@ const copiesIntoEmptyField = {
 };
 const literalOfSibling = ({ pinned, ...board }: Any) => {
   const { name, count, color, price } = pinned ?? {};
-  // A function sees the schema's output: a trimmed name, the fallback of an unknown colour, and a rounded number. A new object gets those values.
-  const seen = {
-    color: color === "blue" ? "red" : color,
-    price: typeof price === "string" ? Number(price.slice(1)) : price,
-  };
+  // A function sees the schema's output: a trimmed name, and the fallback of an unknown colour. A new object gets those values.
+  const seen = { color: color === "blue" ? "red" : color, price };
   return { ...board, pinned, live: pinned === null ? null : { name: name.trim(), count, ...seen } };
 };
 const orderOfCard: Change = (board, at) => ({
@@ -179,97 +174,84 @@ const afterReading =
 
 interface Law {
   readonly changes: Record<string, Change>;
-  readonly maxSteps?: number;
-  readonly hasIds?: boolean;
+  /** Whether the update must succeed even if the schema hides data. */
+  readonly isCertain?: boolean;
   readonly hasFields?: boolean;
-  /** `silent`: it equals the change of the stored JSON without a warning. `equal`: it may warn. `either`: it equals it or warns. */
-  readonly promise: "silent" | "equal" | "either";
 }
 
+/** A card of which no schema hides anything. Its numbers still have their digits. */
+const visible = ({ hidden: _, box, ...card }: Any) => ({
+  ...card,
+  name: card.name.trim(),
+  color: card.color.replace("blue", "red"),
+  ...(box && { box: { size: box.size } }),
+});
+
+/** The oracle is the same function, applied to the stored JSON. */
 async function expectLaw(law: Law, schema: StandardSchema, settle = (list: Any[]) => list): Promise<void> {
-  const { changes, maxSteps = 4, hasIds = false, promise } = law;
-  const step = fc.tuple(fc.constantFrom(...Object.keys(changes)), fc.nat(2));
-  const numbered = (card: Any, id: number) => ({ ...(hasIds && { id }), ...card, name: card.name + id });
+  const steps = fc.array(fc.tuple(fc.constantFrom(...Object.keys(law.changes)), fc.nat(2)), {
+    minLength: 1,
+    maxLength: 3,
+  });
   const settled = (board: Any) => ({ ...board, open: settle(board.open), done: settle(board.done) });
-  let compared = 0;
-  const property = fc.asyncProperty(
-    cards,
-    cards,
-    fc.array(step, { minLength: 1, maxLength: maxSteps }),
-    async (open, done, steps) => {
-      const all = [...open, ...done].map(numbered);
-      const stored = settled({ open: all.slice(0, open.length), done: all.slice(open.length), hidden: "#1e3" });
-      if (law.hasFields) for (const name of ["pinned", "live"]) stored[name] = stored.done.pop() ?? null;
-      if (law.hasFields) stored.orders = [];
-      const change = (first: Any) =>
-        steps.reduce((board, [name, at], count) => {
-          return changes[name]?.(board, at, numbered({ name: "aa", count: 20, color: "gray", price: 7 }, 10 + count));
-        }, first);
-      const { json, warnings } = await updated(schema, stored, change);
-      if (promise === "either" && warnings.length > 0) return;
-      expect(json).toEqual(settled(change(structuredClone(stored))));
-      expect(promise === "silent" ? warnings : []).toEqual([]);
-      compared += 1;
-    },
-  );
+  let keptHidden = 0;
+  const property = fc.asyncProperty(cards, cards, steps, fc.boolean(), async (open, done, chosen, hasIds) => {
+    const numbered = (card: Any, id: number) => ({
+      ...((hasIds || law.hasFields) && { id }),
+      ...card,
+      name: card.name + id,
+    });
+    const change = (first: Any) =>
+      chosen.reduce((board, [name, at], count) => {
+        return law.changes[name]?.(board, at, numbered({ name: "aa", count: 20, color: "gray", price: 7 }, 10 + count));
+      }, first);
+    for (const hides of [true, false]) {
+      const all = [...open, ...done].map((card, id) => numbered(hides ? card : visible(card), id));
+      const stored = settled({
+        open: all.slice(0, open.length),
+        done: all.slice(open.length),
+        ...(hides && { hidden: "#1e3" }),
+      });
+      if (law.hasFields)
+        Object.assign(stored, { pinned: stored.done.pop() ?? null, live: stored.done.pop() ?? null, orders: [] });
+      const result = await updated(schema, stored, change).catch((error: unknown) => {
+        if (!hides || law.isCertain || !hasCode(error, "hidden_data")) throw error;
+      });
+      if (result === undefined) continue;
+      expect(result.json).toEqual(settled(change(structuredClone(stored))));
+      if (hides) keptHidden += 1;
+    }
+  });
   await fc.assert(property, { seed: 1, numRuns: isLong ? 1000 : 60 });
-  // An update that always warned would keep the law too.
-  expect(compared).toBeGreaterThan(15);
+  // An update that always refused would keep the law too.
+  expect(keptHidden).toBeGreaterThan(15);
 }
+
+const { replace: _replace, insert, remove: _remove, ...moves } = withoutCopies;
+const { clone, cloneCard: _clone, filter: _filter, ...copies } = keepingNames;
+const { reuseId: _reuse, ...renumber } = renumbering;
+const anyChange = { ...everyChange, moveGaining, renameAll, replaceBySimilar, reading: afterReading(replaceBySimilar) };
 
 describe.each(schemas.map(([name, schema, settle]) => ({ name, schema, settle })))(
   "with $name",
-  ({ schema, settle }) => {
+  ({ name, schema, settle }) => {
+    const isCertain = name !== "a schema that sorts";
     test.each<[string, Law]>([
-      ["any changes without copies", { changes: withoutCopies, promise: "silent" }],
-      ["any spreads of elements with ids", { changes: spreads, hasIds: true, promise: "silent" }],
-      [
-        "any changes of elements with ids",
-        { changes: { ...everyChange, moveGaining, replaceBySimilar }, hasIds: true, promise: "equal" },
-      ],
-      [
-        "any one change of elements without ids",
-        { changes: { ...everyChange, moveGaining, replaceBySimilar }, maxSteps: 1, promise: "equal" },
-      ],
-      [
-        "any changes of elements without ids, unless it warns",
-        { changes: everyChange, maxSteps: 3, promise: "either" },
-      ],
+      ["spreads, moves and new elements", { changes: { ...moves, ...copies, insert, rename, renameAll }, isCertain }],
+      ["removals", { changes: { ...moves, remove: withoutCopies.remove, filter: keepingNames.filter }, isCertain }],
+      ["any changes, unless it refuses", { changes: { ...anyChange, ...renumber } }],
     ])("an update equals the change of the stored JSON for %s", (_, law) => expectLaw(law, schema, settle));
   },
 );
 
-test.each<[string, Law]>([
-  ["moves of objects with ids", { changes: { ...everyChange, ...throughFields }, hasIds: true, promise: "equal" }],
-  [
-    "a moved copy with an id that loses, gains and changes fields",
-    { changes: { moveCompleting, afterReading: afterReading(moveCompleting) }, hasIds: true, promise: "equal" },
-  ],
-  [
-    "an object of another kind that has the id and the count of one that stays",
-    { changes: { quote: afterReading(quoteOfCard) }, hasIds: true, maxSteps: 1, promise: "equal" },
-  ],
-  ["a copy of a field with an id", { changes: { copyField }, hasIds: true, maxSteps: 1, promise: "equal" }],
-  ["a copy without an id into an empty field", { changes: copiesIntoEmptyField, maxSteps: 1, promise: "equal" }],
-  [
-    "an id that an object of another kind has had",
-    { changes: { orderOfCard, clone: keepingNames.clone }, hasIds: true, promise: "equal" },
-  ],
-  [
-    "copies of fields and literals from a sibling, unless it warns",
-    { changes: { ...withoutCopies, ...throughFields, copyField, literalOfSibling }, maxSteps: 2, promise: "either" },
-  ],
-  [
-    "changes of texts after reading everything, unless it warns",
-    {
-      changes: { ...withoutCopies, replace: afterReading(replaceBySimilar), rename: afterReading(rename), renameAll },
-      maxSteps: 2,
-      promise: "either",
-    },
-  ],
-])("with nullable fields, an update equals the change of the stored JSON for %s", (_, law) =>
+test.each<[string, Law["changes"]]>([
+  ["moves through named fields", { ...spreads, ...throughFields, moveCompleting, copyField }],
+  ["copies into an empty field", copiesIntoEmptyField],
+  ["renumbered and reused ids", renumbering],
+  ["literals of other kinds", { literalOfSibling, orderOfCard, quoteOfCard, clone }],
+])("with nullable fields, an update equals the change of the stored JSON for %s, unless it refuses", (_, changes) =>
   expectLaw(
-    { ...law, hasFields: true },
+    { changes, hasFields: true },
     boardOf(z.array(zodCard.extend({ doneAt: z.number().optional() }))).extend({
       pinned: zodCard.nullable(),
       live: zodCard.nullable(),
@@ -281,25 +263,24 @@ test.each<[string, Law]>([
   ),
 );
 
-test("an update that makes no copies equals the change of the stored JSON, although elements read as one fallback object", async () => {
-  const { assign: _, ...changes } = withoutCopies;
-  const card = zodCard.extend({ color: z.enum(["green", "gray"]) });
-  await expectLaw(
-    { changes, promise: "silent" },
-    boardOf(z.array(card.catch({ name: "unknown", count: 0, color: "gray", price: 0 }))),
+test("an update equals the change of the stored JSON for numbers that parse alike", () => {
+  const number = fc.constantFrom<unknown>(1, "#1.0", "#1e0", "#9007199254740993", 9007199254740992, "#-0");
+  const changes: Change[] = [
+    (rows) => rows.toReversed(),
+    (rows, at) => rows.toSpliced(at, 1),
+    (rows) => rows.map(counted),
+    (rows, at) => [...rows, ...rows.slice(at, at + 1).map(counted)],
+  ];
+  const schema = z.array(z.looseObject({ count: z.number() }));
+  const rows = fc.array(fc.record({ count: fc.constant(5), one: number, all: fc.array(number, { maxLength: 2 }) }));
+  return fc.assert(
+    fc.asyncProperty(rows, fc.constantFrom(...changes), fc.nat(2), async (stored, change, at) => {
+      const { json } = await updated(schema, stored, (value) => change(value, at, null));
+      expect(json).toEqual(change(structuredClone(stored), at, null));
+    }),
+    { seed: 1, numRuns: isLong ? 1000 : 100 },
   );
 });
-
-test("an id that is renumbered or reused in its array takes its hidden data along, and no other", () =>
-  fc.assert(
-    fc.asyncProperty(cards, fc.constantFrom(...Object.values(renumbering)), fc.nat(2), async (all, change, at) => {
-      const open = all.map((card, id) => ({ ...card, id }));
-      const fresh = { name: "new", count: 1, color: "red", price: 1 };
-      const { json } = await updated(schemas[0]![1], { open, done: [] }, (board) => change(board, at, fresh));
-      for (const { id, hidden } of json.open) expect(hidden).toBe(open[id]?.hidden);
-    }),
-    { seed: 1, numRuns: 60 },
-  ));
 
 const item = z.object({ sku: z.string(), count: z.number() });
 const items = z.array(item);
@@ -308,15 +289,16 @@ const [tea, jam] = [
   { sku: "jam", count: 1, note: 2 },
 ];
 const plans = z.array(z.enum(["free", "pro"]).catch("free"));
+const [long, nextLong] = ["#1234567890123456789", "#1234567890123456790"];
+const node: z.ZodType = z.object({ sku: z.string(), count: z.number(), inner: z.lazy(() => node).optional() });
 type Case = [string, StandardSchema, unknown, (value: Any) => unknown];
 
 test.each<Case>([
-  ["spreads the only element", items, [tea], (all) => all.map(counted)],
   ["copies a frozen element", items, [tea], (all) => all.map(Object.freeze).map(counted)],
   ["copies an element after an assignment", items, [tea], ([one]) => [{ ...Object.assign(one, { count: 5 }) }]],
   ["swaps elements that read alike", items, [tea, { ...tea, note: 2 }], (all) => all.toReversed()],
   ["copies one of two elements that read alike", items, [tea, { ...tea, note: 2 }], ([, one]) => [{ ...one }]],
-  ["adds a similar element to a clone", items, [tea, jam], (all) => [...structuredClone(all), { sku: "x", count: 1 }]],
+  ["merges two elements", items, [{ ...tea, more: 1 }, jam], ([one, other]) => [{ ...one, ...other }]],
   [
     "spreads the cells of nested arrays",
     z.array(items),
@@ -324,118 +306,6 @@ test.each<Case>([
     (all) => all.map((row: Any) => row.map(counted)),
   ],
   ["moves a changed copy to another key", z.record(z.string(), item), { a: tea }, ({ a }) => ({ b: counted(a) })],
-  [
-    "copies an element after deleting a field",
-    z.array(item.partial()),
-    [tea],
-    ([one]) => [delete one.count && { ...one }],
-  ],
-  ["repeats an element by a copy", items, [tea, jam], (all) => [...all, { ...all[0] }]],
-  [
-    "reads every field in two loops, and replaces an element",
-    items,
-    [tea, jam],
-    (all) => {
-      const count = Math.max(...all.map((one: Any) => one.count));
-      return [...all.filter(({ sku }: Any) => sku !== "jam"), { sku: "x", count }];
-    },
-  ],
-  ["appends to fallbacks", plans, ["team", "free"], (all) => [...all, "free"]],
-  ["reverses long numbers", z.array(z.number()), ["#9007199254740993", "#-0", "#1E2"], (all) => all.toReversed()],
-  [
-    "passes text that resembles numbers",
-    items,
-    [{ ...tea, '1.0"': '\\" 1.0', far: "#1e999" }],
-    (all) => all.map(counted),
-  ],
-])("an update that %s keeps the hidden data", async (_, schema, stored, change) => {
-  expect((await updated(schema, stored, change)).json).toEqual(change(structuredClone(stored)));
-});
-
-const remedies = [expect.stringMatching(/`id`.*loose schema/)];
-
-test.each<Case>([
-  ["changes every field of a copy", items, [tea, jam], ([one, other]) => [{ ...one, sku: "x", count: 9 }, other]],
-  [
-    "reorders and renumbers copies",
-    items,
-    [tea, jam],
-    (all) => all.toReversed().map((one: Any, count: number) => ({ ...one, count })),
-  ],
-  [
-    "filters by every field, and appends a new element",
-    items,
-    [jam, tea],
-    (all) => [...all.filter(({ sku, count }: Any) => count >= 0 && sku !== "jam"), { sku: "x", count: 1 }],
-  ],
-  ["renames a copy of the only element", items, [tea], ([one]) => [{ ...one, sku: "x" }]],
-  [
-    "moves a copy with an id that gains a field and loses one",
-    z.object({
-      open: z.array(item.extend({ id: z.number() })),
-      done: z.array(item.partial().extend({ id: z.number(), at: z.number() })),
-    }),
-    { open: [{ ...tea, id: 1 }], done: [] },
-    ({ open: [one] }) => ({ open: [], done: [{ ...(delete one.count && one), at: 5 }] }),
-  ],
-  [
-    "moves a changed copy with an id that gains a field",
-    boardOf(z.array(item.extend({ id: z.number(), at: z.number().optional() }))),
-    { open: [{ ...tea, id: 1 }], done: [] },
-    ({ open }) => ({ open: [], done: open.map((one: Any) => ({ ...one, count: 9, at: 5 })) }),
-  ],
-  [
-    "moves a copy that gains a field, and of which only the id stays",
-    boardOf(z.array(item.extend({ id: z.number(), at: z.number().optional() }))),
-    { open: [{ ...tea, id: 1 }], done: [] },
-    ({ open }) => ({ open: [], done: open.map((one: Any) => ({ ...one, sku: "x", count: 9, at: 5 })) }),
-  ],
-  ["removes one of several fallbacks", plans, ["team", "pro", "gold"], (all) => all.slice(1)],
-])("an update that %s keeps the hidden data, and warns of its guess", async (_, schema, stored, change) => {
-  expect(await updated(schema, stored, change)).toEqual({ json: change(structuredClone(stored)), warnings: remedies });
-});
-
-test.each<Case>([
-  ["removes one of two adjacent fallbacks", plans, ["team", "gold"], (all) => all.slice(1)],
-  [
-    "moves a fallback to another list",
-    boardOf(plans),
-    { open: ["team"], done: [] },
-    ({ open }) => ({ open: [], done: [...open] }),
-  ],
-  [
-    "searches by every field, and adds a similar element",
-    items,
-    [tea, jam],
-    (all) => [...all.filter((one: Any) => one.sku !== "jam" || one.count !== 1), { sku: "x", count: 1 }],
-  ],
-  [
-    "replaces a field by a changed copy of another",
-    boardOf(item),
-    { open: tea, done: jam },
-    ({ done }) => ({ open: counted(done), done }),
-  ],
-  [
-    "swaps copies of two fields of an element with an id",
-    z.array(boardOf(item).extend({ id: z.number() })),
-    [{ id: 1, open: tea, done: jam }],
-    ([one]) => [{ ...one, open: { ...one.done }, done: { ...one.open } }],
-  ],
-  [
-    "swaps the fields of two elements in a clone",
-    z.array(z.object({ id: z.number(), item })),
-    [
-      { id: 1, item: tea },
-      { id: 2, item: { ...jam, count: 7 } },
-    ],
-    (all) => structuredClone(all).map(({ id }: Any, at: number, copies: Any) => ({ id, item: copies[1 - at].item })),
-  ],
-  [
-    "puts a copy with a further field beside its original",
-    z.object({ open: item, done: item.extend({ at: z.number() }).nullable() }),
-    { open: tea, done: null },
-    ({ open }) => ({ open, done: { ...open, at: 5 } }),
-  ],
   ["puts a copy beside its original", items, [tea], ([one]) => [one, counted(one)]],
   [
     "swaps copies of two fields",
@@ -443,28 +313,113 @@ test.each<Case>([
     { open: tea, done: jam },
     ({ open, done }) => ({ open: { ...done }, done: { ...open } }),
   ],
-])("an update that %s warns, and names the remedies", async (_, schema, stored, change) => {
-  expect((await updated(schema, stored, change)).warnings).toEqual(remedies);
+  [
+    "changes a field of a clone of the whole value",
+    item.extend({ items }),
+    { ...tea, items: [jam] },
+    (old) => counted(structuredClone(old)),
+  ],
+  ["replaces the whole value with an object within it", node, { ...tea, inner: jam }, ({ inner }) => inner],
+  [
+    "compares equal elements",
+    items,
+    [tea, tea, { ...tea, note: 2 }],
+    (all) => all.filter((one: Any) => isDeepStrictEqual(one, all[0])),
+  ],
+  ["reverses long numbers", z.array(z.number()), ["#9007199254740993", "#-0", "#1E2"], (all) => all.toReversed()],
+  ["adds to a list of long numbers", z.array(z.number()), [long, "#0.1234567890123456789012"], (all) => [1, ...all]],
+  ["copies a long number to another field", z.any(), { id: long }, ({ id }) => ({ parent: id })],
+  ["rebuilds an object with digits", items, [{ sku: "a", count: "#1.10" }], ([{ count }]) => [{ sku: "b", count }]],
+  ["sets a count that equals a price", z.any(), { price: "#1.0", count: 0 }, counted],
+  [
+    "passes text that resembles numbers",
+    items,
+    [{ ...tea, '1.0"': '\\" 1.0', far: "#1e999" }],
+    (all) => all.map(counted),
+  ],
+  [
+    "passes fields named __proto__",
+    items,
+    JSON.parse('[{"sku":"a","count":0,"__proto__":{"a":"#1.0"}}]'),
+    (all) => all.map(counted),
+  ],
+])("an update that %s keeps the hidden data", async (_, schema, stored, change) => {
+  expect((await updated(schema, stored, change)).json).toEqual(change(structuredClone(stored)));
 });
 
-test("an update that changes a list which the schema filters warns of the dropped elements", async () => {
-  const schema = items.transform((all) => all.filter(({ count }) => count > 0));
-  const { warnings } = await updated(schema, [tea, jam], (all) => all.map(counted));
-  expect(warnings).toContainEqual(expect.stringMatching(/dropped what the schema leaves out.*`id`.*loose schema/));
-});
-
-test.each([
-  ["a spread", ({ open }: Any) => ({ ...open })],
-  ["a literal", ({ open }: Any) => ({ sku: open.sku, count: open.count })],
-])("a field that gets %s of its sibling keeps its own hidden data, takes none, and warns", async (_, fill) => {
-  const result = await updated(boardOf(item), { open: tea, done: jam }, (board) => ({ ...board, done: fill(board) }));
-  expect(result).toEqual({ json: { open: tea, done: { ...tea, note: jam.note } }, warnings: remedies });
-});
-
-test("with a loose schema, the function gets plain fields, and no copy causes a warning", async () => {
-  const result = await updated(z.array(item.loose()), [tea], ([one]) => {
-    expect(Object.getOwnPropertyDescriptor(one, "sku")).toHaveProperty("value", "tea");
-    return [one, counted(one)];
+test.each<[...Case, field: string]>([
+  ["changes a clone of an element", items, [tea], (all) => structuredClone(all).map(counted), "[0].note"],
+  ["puts a clone beside its original", items, [tea], ([one]) => [one, structuredClone(one)], "[0].note"],
+  [
+    "clones one of two equal elements, and repeats the other",
+    items,
+    [tea, tea],
+    ([one, other]) => [one, one, counted(structuredClone(other))],
+    "[1].note",
+  ],
+  [
+    "fills a clone of an object that reads as empty",
+    z.array(item.partial()),
+    [{ note: 1 }],
+    () => [{ count: 1 }],
+    "[0].note",
+  ],
+  ["moves the whole value into a literal", node, tea, (old) => ({ sku: "x", count: 1, inner: old }), "note"],
+  [
+    "moves a field, and puts an equal literal in its place",
+    boardOf(item.nullable()),
+    { open: tea, done: null },
+    ({ open }) => ({ open: { sku: "tea", count: 0 }, done: open }),
+    "open.note",
+  ],
+  [
+    "changes a list with fallbacks",
+    boardOf(plans),
+    { open: ["team", "gold"], done: [] },
+    (old) => ({ ...old, open: old.open.slice(1) }),
+    "open",
+  ],
+  [
+    "changes a list that the schema filters",
+    items.transform((all) => all.filter(({ count }) => count > 0)),
+    [tea, jam],
+    (all) => all.map(counted),
+    "",
+  ],
+  [
+    "changes a list that the schema sorts",
+    items.transform((all) => all.toSorted((one, other) => one.count - other.count)),
+    [tea, jam],
+    (all) => all.toReversed(),
+    "[1].note",
+  ],
+  ["computes with a rounded number", z.any(), { id: long }, ({ id }) => ({ id: id + 1000 }), "id"],
+  [
+    "removes one of two numbers that are rounded alike",
+    z.any(),
+    { ids: [long, nextLong] },
+    ({ ids }) => ({ ids: ids.slice(1) }),
+    "ids[0]",
+  ],
+  [
+    "adds to a bigint of a rounded number",
+    z.object({ id: z.coerce.bigint() }),
+    { id: long },
+    ({ id }) => ({ id: id + 1n }),
+    "id",
+  ],
+])("an update that %s is refused, and names the field", async (_, schema, stored, change, field) => {
+  await expect(updated(schema, stored, change)).rejects.toMatchObject({
+    code: "hidden_data",
+    message: expect.stringMatching(/looseObject|as strings/),
+    facts: { key: "k", field },
   });
-  expect(result).toEqual({ json: [tea, counted(tea)], warnings: [] });
+});
+
+test("if nothing is hidden, the function gets objects without symbols", async () => {
+  const { json } = await updated(z.array(item.loose()), [{ ...tea, count: "#1.0", id: long }], (all) => {
+    expect(Object.getOwnPropertySymbols(all[0])).toEqual([]);
+    return structuredClone(all).map((one: Any) => ({ ...one, sku: "x" }));
+  });
+  expect(json).toEqual([{ ...tea, sku: "x", count: "#1.0", id: long }]);
 });

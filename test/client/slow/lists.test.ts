@@ -1,7 +1,7 @@
 /** Compares the lists of the client, of collections and of transactions with a plain sorted array. */
 
 import * as fc from "fast-check";
-import { afterEach, expect, expectTypeOf, test, vi } from "vitest";
+import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import {
   type Collection,
@@ -14,8 +14,6 @@ import { TestClient } from "../../api/client.ts";
 import { collect } from "../../support/collect.ts";
 import { extent } from "../../support/extent.ts";
 
-afterEach(() => void vi.restoreAllMocks());
-
 function newClient(urls: URL[] = []): RaftClient {
   const worker = new TestClient();
   return connect({
@@ -24,12 +22,6 @@ function newClient(urls: URL[] = []): RaftClient {
       return worker.send(init.method ?? "GET", url.slice(url.indexOf("/v1")), init);
     },
   });
-}
-
-function collectWarnings(): string[] {
-  const warnings: string[] = [];
-  vi.spyOn(console, "warn").mockImplementation((text: string) => void warnings.push(text));
-  return warnings;
 }
 
 type Key = string | number;
@@ -189,53 +181,28 @@ test.each(kinds)(
   },
 );
 
-async function withTwelve<Numbered extends Pick<Collection<number>, "put">>(collection: Numbered): Promise<Numbered> {
-  for (let id = 1; id <= 12; id += 1) await collection.put(id, id);
-  return collection;
-}
-
-test("a loop continues past `limit` with a warning, and is silent if it ends there", async () => {
-  const [raft, warnings] = [newClient(), collectWarnings()];
-  const jobs = await withTwelve(raft.collection("jobs/", z.number(), { keyType: "number" }));
-  expect((await raft.list({ limit: 7 })).entries).toHaveLength(7);
-  expect(await collect(raft.list({ limit: 12 }))).toHaveLength(12);
-  for await (const { key } of jobs.list({ limit: 7 })) if (key === 7) break;
-  expect(await raft.transaction((tx) => tx.list({ limit: 7, pageSize: 2 }))).toHaveLength(7);
-  expect(warnings).toEqual([]);
-  expect(await collect(raft.list({ limit: 7 }))).toHaveLength(12);
-  expect(await collect(jobs.list({ limit: 11 }))).toHaveLength(12);
-  expect(warnings).toEqual(
-    [7, 11].map((limit): unknown => expect.stringMatching(`limit: ${limit}.*maxEntries.*pageSize`)),
-  );
+test("a loop refuses `limit`, whereas a single page and a transaction take it", async () => {
+  const raft = newClient();
+  const jobs = raft.collection("jobs/", z.number(), { keyType: "number" });
+  for (const id of [1, 2, 3]) await jobs.put(id, id);
+  expect((await raft.list({ limit: 2 })).entries).toHaveLength(2);
+  expect(await raft.transaction((tx) => tx.list({ limit: 2, pageSize: 1 }))).toHaveLength(2);
+  await expect(collect(raft.list({ limit: 2 }))).rejects.toThrow(/`maxEntries: 2`.*`pageSize: 2`/);
+  await expect(collect(jobs.list({ limit: 7 }))).rejects.toThrow(/`maxEntries: 7`.*`pageSize: 7`/);
 });
 
-test.each([{ reverse: true }, { limit: 3 }, { maxEntries: 3 }, { start: "5" }, { start: "9", end: "11" }])(
-  "numbers that are stored as text cause one warning if they are listed with %o",
-  async (options) => {
-    const [raft, warnings, prefix] = [newClient(), collectWarnings(), `${Object.keys(options).join()}/`];
-    const transfers = await withTwelve(raft.collection(prefix, z.number()));
-    expect(await raft.getJson(`${prefix}12`)).toBe(12);
-    await transfers.list();
-    await raft.collection(prefix, z.number(), { keyType: "string" }).list(options);
-    expect(warnings).toEqual([]);
-    await ("maxEntries" in options
-      ? raft.transaction((tx) => transfers.in(tx).list(options))
-      : transfers.list(options));
-    expect(warnings).toEqual([expect.stringContaining('keyType: "number"')]);
-    await transfers.list(options);
-    expect(warnings).toHaveLength(1);
-  },
-);
-
-test.each([[["007", "100"]], [["2027-01-01"]], [["12ab", "3456", "ffff"]]])(
-  "the keys %j cause no warning about their order",
-  async (keys) => {
-    const [collection, warnings] = [newClient().collection("quiet/", z.number()), collectWarnings()];
-    for (const key of keys) await collection.put(key, 1);
-    await collection.list({ reverse: true });
-    expect(warnings).toEqual([]);
-  },
-);
+test("a reverse loop sends only cursors that a Worker of 0.9.0 accepts", async () => {
+  const urls: URL[] = [];
+  const raft = newClient(urls);
+  for (const key of ["a", "b", "c"]) await raft.put(key, "");
+  const { cursor } = await raft.list({ reverse: true, pageSize: 1 });
+  urls.length = 0;
+  expect(await collect(raft.list({ cursor, pageSize: 1 }))).toMatchObject([{ key: "b" }, { key: "a" }]);
+  expect(urls.map(({ searchParams }) => [searchParams.get("cursor"), searchParams.get("reverse")])).toEqual([
+    ["AWM", "true"],
+    ["AWI", "true"],
+  ]);
+});
 
 test("a numeric key has one stored form, whether it is given as a number, a bigint or text", async () => {
   const raft = newClient();

@@ -105,7 +105,7 @@ test("without kvNamespace, the binding refuses the metadata and the keys that it
     instance: refused,
     bare: refused,
     url: refused,
-    toJson: { returned: { cents: "unknown" } },
+    toJson: { threw: "TypeError", message: expect.stringMatching(/`toJSON`.*kvNamespace/) as string },
   });
   expect(readFileSync("docs/build/workers-kv.md", "utf8")).toContain("`DataCloneError` if the metadata");
 });

@@ -60,7 +60,7 @@ test("a collection's watch reports typed values, and an invalid one as a deletio
   inScene(async (_, raft) => {
     const users = raft.collection("users/", user);
     await users.put("ada", ada);
-    (await users.watch({ key: 7 })).close();
+    (await users.watch({ key: "7" })).close();
     const invalid: unknown[] = [];
     using watch = await users.watch({ initial: true, onInvalid: ({ facts }) => void invalid.push(facts["key"]) });
     using strict = await users.watch({ key: "ada" });
