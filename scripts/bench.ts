@@ -13,6 +13,7 @@ import { measureReplicated } from "./bench/replicated.ts";
 import { ratioOf, type Run } from "./bench/result.ts";
 import { rivalVersions } from "./bench/rivals/rivals.ts";
 import { RunFile } from "./bench/run-file.ts";
+import { measureSafeguards } from "./bench/safeguards.ts";
 import { cleanUpAtExit } from "./bench/scratch.ts";
 import { sectionsOf } from "./bench/sections.ts";
 import { deleteStore } from "./bench/sections/key-counts.ts";
@@ -33,12 +34,16 @@ else if (options.mode === "processes") await measureProcesses(options);
 else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
 else if (options.mode === "world") process.exitCode = (await measureWorld(options)) ? 0 : 1;
 else if (options.mode === "mechanisms") await measureMechanisms(options);
+else if (options.mode === "safeguards") await measureSafeguards(options.settings.rounds);
 else process.exitCode = (await run(options, options.mode)) ? 0 : 1;
 
 /** Returns false if a section failed. */
 async function run(
   { settings, only, workload }: Options,
-  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms">,
+  mode: Exclude<
+    Mode,
+    "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
+  >,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);
   const names = all.map(({ name }) => name);

@@ -84,7 +84,12 @@ What one group can take, with a workerd for the Worker, each node and a plain ob
 What each mechanism for speed buys:
 
   --mechanisms     compares the Worker with copies that each lack one of them
-  --only TEXT      only those with this text in their names`;
+  --only TEXT      only those with this text in their names
+
+What the guard, the comparison and the undo add to a busy command of your own state machine. It needs Linux:
+
+  --safeguards     compares the CPU time of a counter with copies that lack them
+  --rounds N       in so many rounds (5); 40 resolve a twentieth on a busy machine`;
 
 export type Mode =
   | "requests"
@@ -100,7 +105,8 @@ export type Mode =
   | "start"
   | "processes"
   | "world"
-  | "mechanisms";
+  | "mechanisms"
+  | "safeguards";
 
 export interface Options {
   readonly mode: Mode;
@@ -134,6 +140,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       processes: { type: "boolean", default: false },
       feeds: { type: "boolean", default: false },
       mechanisms: { type: "boolean", default: false },
+      safeguards: { type: "boolean", default: false },
       world: { type: "boolean", default: false },
       map: { type: "string" },
       commit: { type: "string" },
@@ -166,6 +173,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     processes,
     feeds,
     mechanisms,
+    safeguards,
     world,
     map = "A",
     rivals,
@@ -188,6 +196,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     processes,
     feeds,
     mechanisms,
+    safeguards,
     world,
     workload: isWorkload,
   };
