@@ -9,6 +9,8 @@
 
 import { endLostRun } from "./lost-run.ts";
 
+export type Lender = Pick<Loan, "lend" | "replace">;
+
 export class Loan {
   private readonly undo: (() => void)[] = [];
 

@@ -6,7 +6,7 @@
  */
 
 import type { Chance } from "./chance.ts";
-import type { Loan } from "./global-patch.ts";
+import type { Lender } from "./global-patch.ts";
 
 /** Both are asked at each use. */
 export interface World {
@@ -16,7 +16,7 @@ export interface World {
 }
 
 /** Lets the clocks show the world's time, and random values follow from its chance. */
-export function lendTimeAndChance(loan: Loan, world: World): void {
+export function lendTimeAndChance(loan: Lender, world: World): void {
   const now = (): number => world.timeMs();
   loan.lend(Date, "now", now);
   loan.lend(performance, "now", now);
@@ -35,7 +35,7 @@ export type WayOut = "fetch" | "setInterval" | "scheduler" | "caches" | "WebSock
  *
  * @param refuse is called in place of a function, or for each member of an object
  */
-export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => unknown): (loan: Loan) => void {
+export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => unknown): (loan: Lender) => void {
   const call = (name: WayOut) => (): unknown => refuse(name, true);
   const members = (name: WayOut): object => new Proxy({}, { get: () => refuse(name, false) });
   const objects = Object.entries({

@@ -12,6 +12,7 @@ import { readStatements } from "../../sql/statement.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Bindings } from "../base/machine-sql.ts";
 import { execWatchingDates, writesVarying } from "../guard/guarded-sql.ts";
 import type { StartWorld } from "../guard/machine-guard.ts";
@@ -33,6 +34,10 @@ const trialAheadMs = 400 * 86_400_000 + 3_661_001;
 const writing = /\b(?:into|update|delete)\b/i;
 /** Bounds the text of the record, which a node reads at each start. */
 const maxRemembered = 1000;
+/** A migration can put the values of each row into a text of its own. Beyond this length, such texts count as one. */
+const maxChangesLength = 8_000_000;
+/** What an entry of a map takes beside its text. */
+const entryLength = 100;
 
 export class MachineStart {
   /** The definitions before the start. */
@@ -40,11 +45,15 @@ export class MachineStart {
   private readonly host: StartHost;
   private readonly record: StateRecord | null;
   /** The hashes of the statements that may write. */
-  private readonly writes = new Set<string>();
-  /** The statements that have changed rows, by their hashes. */
-  private readonly changes = new Map<string, string>();
-  /** Whether each of those texts reads the clock or chance. */
-  private readonly varying = new Map<string, boolean>();
+  private readonly writes = new BoundedMap<string, true>(maxRemembered);
+  /** The texts that have changed rows, each with a hash of all its uses. */
+  private readonly changes = new Map<string, RowHash>();
+  private changesLength = 0;
+  private lastChange = "";
+  /** The last of those texts that no earlier start has run with the same values. */
+  private newChange: string | null = null;
+  /** The first of them that reads the clock or chance. */
+  private varying: string | null = null;
   private skipped: ReadonlySet<string> = new Set();
   private readonly dropped = new Set<string>();
   private hasEnded = false;
@@ -66,14 +75,16 @@ export class MachineStart {
     const known = this.record?.startWrites;
     const isComplete = known !== undefined && known.length < maxRemembered;
     let machine = this.attempt(create);
-    if (machine === null && [...this.changes.keys()].every((hash) => !isComplete || known.includes(hash))) {
-      this.skipped = new Set(this.changes.values());
+    if (machine === null && (!isComplete || this.newChange === null)) {
+      this.skipped = new Set(this.changes.keys());
       machine = this.attempt(create);
     }
+    const text = this.newChange ?? this.lastChange;
+    // The state machine keeps this object.
     this.hasEnded = true;
+    this.changes.clear();
+    this.skipped = new Set();
     if (machine !== null) return machine;
-    const [, text] =
-      [...this.changes].findLast(([hash]) => known?.includes(hash) !== true) ?? [...this.changes][0] ?? [];
     throw new Error(
       `createStateMachine changes rows of existing tables, which each node would do at another position in the log. Send a command in place of this statement: ${text}`,
     );
@@ -81,7 +92,7 @@ export class MachineStart {
 
   /** `StateRecord.startWrites` for the next start. */
   get remembered(): readonly string[] {
-    return [...new Set([...(this.record?.startWrites ?? []), ...this.writes])].slice(-maxRemembered);
+    return [...new Set([...(this.record?.startWrites ?? []), ...this.writes.keys()])].slice(-maxRemembered);
   }
 
   /**
@@ -93,14 +104,14 @@ export class MachineStart {
     let isInDoubt = false as boolean;
     const machine = this.tryAt(0, create, ({ isRead }) => {
       if (this.changes.size > 0 && !this.hasDefined) return false;
-      for (const [text, varies] of this.varying) if (varies) throw varyingRows(text);
+      if (this.varying !== null) throw varyingRows(this.varying);
       isInDoubt = isRead && this.changes.size > 0;
       return !isInDoubt;
     });
     if (!isInDoubt) return machine;
     const changes = new Map(this.changes);
     this.tryAt(trialAheadMs, create, () => false);
-    for (const [hash, text] of changes) if (!this.changes.has(hash)) throw varyingRows(text);
+    for (const [text, { value }] of changes) if (this.changes.get(text)?.value !== value) throw varyingRows(text);
     return this.tryAt(0, create, () => true);
   }
 
@@ -109,7 +120,7 @@ export class MachineStart {
     let machine: StateMachine | null = null;
     const world = { aheadMs, isRead: false };
     this.changes.clear();
-    this.varying.clear();
+    [this.changesLength, this.newChange, this.varying] = [0, null, null];
     this.dropped.clear();
     const undone: Error[] = [];
     try {
@@ -143,11 +154,23 @@ export class MachineStart {
     const before = total();
     let readsClock = false as boolean;
     const cursor = execWatchingDates<Row>(machineSql, text, bindings, () => (readsClock = true));
-    this.writes.add(hash);
+    this.writes.set(hash, true);
     if (total() === before) return cursor;
-    this.changes.set(hash, text);
-    if (readsClock || !this.varying.has(text)) this.varying.set(text, readsClock || writesVarying(sql, text, bindings));
+    const varies =
+      readsClock || (this.varying === null && !this.changes.has(text) && writesVarying(sql, text, bindings));
+    if (varies) this.varying ??= text;
+    this.noteChange(text, hash);
     return cursor;
+  }
+
+  private noteChange(text: string, hash: string): void {
+    if (this.record?.startWrites.includes(hash) !== true) this.newChange = text;
+    if (!this.changes.has(text) && this.changesLength < maxChangesLength) {
+      this.changes.set(text, new RowHash());
+      this.changesLength += text.length + entryLength;
+      this.lastChange = text;
+    }
+    (this.changes.get(text) ?? this.changes.get(this.lastChange))?.add(hash);
   }
 
   /** Notes a table that gives up its name. Another one with that name needs its rows, although its definition is the same. */
@@ -163,7 +186,7 @@ export class MachineStart {
     const { record } = this;
     if (record === null || record.isReplaced === true || !record.startWrites.includes(hash)) return false;
     // This start may have removed the rows itself.
-    if ([...this.changes.values()].some((earlier) => /\b(?:delete|update|replace)\b/i.test(earlier))) return false;
+    if ([...this.changes.keys()].some((earlier) => /\b(?:delete|update|replace)\b/i.test(earlier))) return false;
     return readStatements(text).every((statement) => {
       const { tokens } = statement;
       const words = tokens.map(({ key }) => key).join(" ");
