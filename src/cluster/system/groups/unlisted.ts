@@ -118,6 +118,8 @@ async function settleDeletion(cluster: ClusterClient, target: Target): Promise<S
   const recorded = await readRecord(cluster, briefly(target));
   const nodes = [...new Set([...founders, ...(recorded ?? [])])];
   const { statuses, deletions } = await survey(cluster, target, nodes);
+  // Silence does not show that the group exists. This call waits for it, or throws the reason.
+  if (deletions.length + statuses.length === 0) await cluster.leaderStatus(target);
   if (deletions.length === 0) return null;
   const epoch = Math.max(...deletions.map((deletion) => deletion.epoch));
   const living = statuses.filter(({ groupId }) => epochOf(groupId) > epoch);
