@@ -8,6 +8,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
+import type { Definition } from "./definitions.ts";
 import { type Exact, RawText } from "./exact.ts";
 
 /** Rows of one table, with their values in the order of `columns`. */
@@ -90,4 +91,14 @@ function readNumber(reader: ByteReader): number {
   const number = reader.f64();
   if (Number.isNaN(number)) throw new MalformedError("NaN instead of a number");
   return number;
+}
+
+/** The first table of each snapshot that has its definitions. */
+export const definitionsTable = "snapshot_definitions";
+
+export function definitionsIn(block: RowBlock): readonly Definition[] {
+  return (block.table === definitionsTable ? block.rows : []).map((row) => {
+    const [table = "", definition = "", indexes = "[]"] = row as readonly string[];
+    return { table, definition, indexes: JSON.parse(indexes) as readonly string[] };
+  });
 }

@@ -33,7 +33,10 @@ export function chooseNode(body: Uint8Array, node: Node): Response {
   }
   const nowMs = node.nowMs();
   driver.turn(nowMs, () => {
-    if (leader !== raft.id) return replica.giveWayTo(leader, nowMs);
+    if (leader !== raft.id) {
+      replica.giveWayTo(leader, nowMs);
+      return environment.storage.transaction(() => comparison.dropSetAside());
+    }
     if (comparison.isPartial()) environment.storage.transaction(() => comparison.declareWhole());
     raft.leadership?.wake(nowMs);
     replica.compareAgain(nowMs);

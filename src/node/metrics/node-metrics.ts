@@ -19,7 +19,7 @@ import type { ReplicaObserver } from "../divergence/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 import type { CallFailure } from "../transport/transport.ts";
 import type { Driver, DriverObserver } from "../turn/driver.ts";
-import type { StoreStatus } from "../../protocol/calls.ts";
+import { type StoreStatus, stuckTimerReason } from "../../protocol/calls.ts";
 import { LeadershipCauses } from "./leadership-causes.ts";
 import { log, type LogLine } from "./log-lines.ts";
 
@@ -272,9 +272,7 @@ export class NodeEvents implements DriverObserver, ReplicaObserver {
   }
 
   timerStuck(timerMs: number): void {
-    const reason =
-      "The command of timerCommand() leaves the timer due, so it is proposed less often. Let apply() move nextTimerMs().";
-    this.log("timer_stuck", { timer_ms: timerMs, reason });
+    this.log("timer_stuck", { timer_ms: timerMs, reason: stuckTimerReason });
   }
 
   snapshotSent(peer: NodeId, delivered: boolean): void {

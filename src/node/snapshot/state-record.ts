@@ -22,7 +22,16 @@ export interface Past {
   readonly isAltered: boolean;
 }
 
-export interface StateRecord extends Past {
+/** What a node knows about its own copy. */
+export interface OwnPast extends Past {
+  /**
+   * The tables that snapshots are known to have carried. Of any other table, this node may have the only whole copy. Null
+   * if it has no such copy.
+   */
+  readonly carried: readonly string[] | null;
+}
+
+export interface StateRecord extends OwnPast {
   /** The hashes of the latest statements with which starts have written rows. */
   readonly startWrites: readonly string[];
   /** Whether a snapshot has replaced the state since the last start. It may never have met those statements. */
@@ -51,12 +60,13 @@ function anchorOf(sql: Sql): number | null {
 
 /**
  * Returns the past of tables that 0.9.0 has stored. It has kept no record of its snapshots, but each table that arrived in
- * one was renamed, which puts its name in quotes.
+ * one was renamed, which puts its name in quotes. So a name without quotes proves that its table has not arrived. Quotes
+ * prove nothing, and `carried` protects the tables that are not found here.
  *
  * @param tables in the order of their creation
  * @param listed the state machine's `tables`, as SQLite compares names
  */
-export function inferPast(tables: readonly SchemaEntry[], listed: readonly string[] | undefined): Past {
+export function inferPast(tables: readonly SchemaEntry[], listed: readonly string[] | undefined): OwnPast {
   const hasArrived = ({ sql }: SchemaEntry): boolean => sql.startsWith('CREATE TABLE "');
   const results = tables.find(({ name }) => name === keptResultsTable);
   const unlisted = tables.filter((table) => table !== results && listed?.includes(folded(table.name)) !== true);
@@ -65,7 +75,7 @@ export function inferPast(tables: readonly SchemaEntry[], listed: readonly strin
     listed !== undefined || storesRows(table) || (!hasArrived(table) && tables.indexOf(table) < lastSnapshotAt);
   const namesOf = (some: readonly SchemaEntry[]): string[] => some.map(({ name }) => folded(name));
   const gaps = tables.some(hasArrived) ? namesOf(unlisted.filter(wasLeftOut)) : null;
-  return { gaps, inherited: namesOf(unlisted), isAltered: false };
+  return { gaps, inherited: namesOf(unlisted), carried: unlisted.length > 0 ? (listed ?? []) : null, isAltered: false };
 }
 
 /** A statement without effect, so that 0.9.0 can run it with the others of a definition. */

@@ -49,6 +49,11 @@ export class StateMachineTimerSource {
     this.brake = watch && new TimerBrake(watch);
   }
 
+  /** The due time of a timer that this leader has slowed down. */
+  get stuckMs(): number | null {
+    return this.raft.role === "leader" ? (this.brake?.stuckMs ?? null) : null;
+  }
+
   /** Called when the state may have changed. */
   changed(): void {
     this.isTold = false;
@@ -78,7 +83,7 @@ export class StateMachineTimerSource {
       this.lastPauseMs = Number.NEGATIVE_INFINITY;
     }
     const dueMs = machine.timerCommand === undefined ? null : (machine.nextTimerMs?.() ?? null);
-    const timerMs = dueMs === null ? null : (this.brake?.delayed(dueMs) ?? dueMs);
+    const timerMs = this.brake?.delayed(dueMs) ?? dueMs;
     // Only a command that is due again at once needs a pause.
     if (timerMs === null || timerMs > this.pauseEndsMs) this.lastPauseMs = Number.NEGATIVE_INFINITY;
     const leaseEndMs = machine.nextLeaseEndMs === undefined ? timerMs : machine.nextLeaseEndMs();

@@ -24,6 +24,8 @@ export class TimerBrake {
   private readonly watch: TimerWatch;
   /** The due time for which the last command was proposed. */
   private timerMs: number | null = null;
+  /** The due time that the state shows now. */
+  private dueMs: number | null = null;
   private repetitions = 0;
   private rowsBefore = 0;
   private pauseMs = 0;
@@ -49,9 +51,15 @@ export class TimerBrake {
     else if (this.repetitions >= maxRepetitions) this.pauseMs = writingPauseMs;
   }
 
+  /** The due time of a timer that is reported as stuck, until it moves. */
+  get stuckMs(): number | null {
+    return this.isReported && this.dueMs === this.timerMs ? this.timerMs : null;
+  }
+
   /** Returns the cluster time at which the command for this due time may be proposed. */
-  delayed(timerMs: number): number {
-    if (timerMs !== this.timerMs || this.pauseMs <= 0) return timerMs;
+  delayed(timerMs: number | null): number | null {
+    this.dueMs = timerMs;
+    if (timerMs === null || timerMs !== this.timerMs || this.pauseMs <= 0) return timerMs;
     if (this.pauseMs >= reportedPauseMs && !this.isReported) {
       this.isReported = true;
       this.watch.stuck(timerMs);

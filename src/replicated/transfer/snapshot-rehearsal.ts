@@ -7,10 +7,10 @@
  * (`requireCopies`). If that fails, so does the change.
  */
 
-import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
+import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { dropDependents } from "../../sql/definitions.ts";
-import { decodePage } from "../../sql/page-codec.ts";
+import { decodePage, definitionsTable } from "../../sql/page-codec.ts";
 import { TableCut } from "../../sql/table-cut.ts";
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
