@@ -7,6 +7,7 @@
 
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { messageOf } from "../client/base/errors.ts";
 import { type Backup, RaftError } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
 import { momentIn } from "./input.ts";
@@ -96,13 +97,15 @@ interface RestoreOptions {
 }
 
 function Restore({ session, backup, close }: RestoreOptions): VNode {
-  const [into, setInto] = useState(`${session.group}-restored`);
+  const [into, setInto] = useState(session.group === "_system" ? session.group : `${session.group}-restored`);
   const [moment, setMoment] = useState(backup.until);
   const [only, setOnly] = useState("");
   const [isExact, setExact] = useState(false);
   // The target group and prefix that have passed the check below: either they had no keys, or the user has been warned
   // once.
   const [accepted, setAccepted] = useState<string | null>(null);
+  // The request that the server has refused because it would replace values that no backup has.
+  const [lossy, setLossy] = useState<string | null>(null);
   const [completed, setCompleted] = useState(0);
   // The idempotency key. It stays the same until a field changes or a restore completes, so that an interrupted restore
   // continues when it is sent again.
@@ -117,7 +120,15 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
         throw new Error(`${into} has keys already. Choose another name, or press Restore again to overwrite them.`);
       }
     }
-    const { verified = false, differing = 0, warning } = await session.admin.restore(options);
+    const {
+      verified = false,
+      differing = 0,
+      warning,
+    } = await session.admin.restore({ ...options, accept_loss: lossy === once }).catch((error: unknown) => {
+      if (!(error instanceof RaftError) || !("overwritten" in error.facts)) throw error;
+      setLossy(once);
+      throw new Error(messageOf(error).replace("add accept_loss=true", "press Restore again"));
+    });
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
       const cause = "Another program wrote in the meantime, or the backup does not have the TTL of a key.";

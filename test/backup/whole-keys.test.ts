@@ -17,12 +17,12 @@ test("an export of a past revision has a key that was renewed since", async () =
   expect(await client.entries("copy")).toMatchObject([{ value: "1", ttl_ms: 3_600_000 }]);
 });
 
-test("a lifetime that earlier rules did not keep is unknown, and its import is not verified", async () => {
+test("a lifetime that earlier rules did not keep is unknown, and its import needs lease_ttl", async () => {
   const client = new BackupClient();
   client.group.rules = exactRules - 1;
   for (const value of "12") await client.put("/v1/kv/k?ttl=1h", value);
   const text = await client.export("?revision=2");
-  expect(await client.imported(text)).toMatchObject({ expired: 1, verified: false });
+  await expect(client.imported(text)).rejects.toThrow("lease_ttl=1h");
   expect(await client.imported(text, "?lease_ttl=1h")).toMatchObject({ created: 1, verified: true });
 });
 

@@ -163,6 +163,9 @@ const counts = { created: whole, replaced: whole, skipped: whole, expired: whole
 
 const ifAbsent = flag("`true`: leaves existing keys as they are.");
 const former = flag("`true`: the backups of deleted groups that had this name.");
+const reviveTokens = flag(
+  "`true`: in `_system`, also restores the tokens and users that were revoked or changed since.",
+);
 
 export const backupDescription: ResourceDescription = {
   name: "backups",
@@ -197,6 +200,7 @@ export const backupDescription: ResourceDescription = {
       verified: boolean,
       ...optional({
         differing: whole,
+        overwritten: whole,
         revoked: whole,
         deleted_groups: listOf(text),
         remembered: boolean,
@@ -232,7 +236,8 @@ export const backupDescription: ResourceDescription = {
       id: "importKeys",
       summary: "Writes the keys of an export, or of a dump of Workers KV, Consul or etcd.",
       description:
-        "An import is not atomic, and detects a damaged file only at its end. So first check the file with " +
+        "Any sign of missing or damaged data is refused. But an import is not atomic, and some signs show only at the " +
+        "end of the file. So first check the file with " +
         "`dry_run=true`.\n\n" +
         "```sh\ncurl 'localhost:8787/v1/import?prefix=copy/' -H 'Idempotency-Key: menu-0' " +
         `-d '{"key":"tea","value":"black","ttl_ms":3600000}'\n# {"format":"lines","keys":1,…}\n` +
@@ -242,7 +247,7 @@ export const backupDescription: ResourceDescription = {
         "compressed with gzip. A line with `deleted: true` deletes its key, and the last line of a key counts. An " +
         "error names the line, and `imported` counts the keys written before it.\n\n`verified` means that the export " +
         "was intact and each key was read back unchanged, and `differing` counts the others. Keys get their " +
-        "remaining TTL, and `expired` counts those whose TTL is over or unknown. Keys of one lease share a new " +
+        "remaining TTL, and `expired` counts those whose TTL is over. Keys of one lease share a new " +
         "one. In the group of the export they keep a lease that still exists, and unchanged keys are not written.",
       query: {
         prefix: textThat("The prefix of the new keys, in place of the one that the export selected."),
@@ -250,7 +255,8 @@ export const backupDescription: ResourceDescription = {
         dry_run: flag(
           "`true`: checks everything and writes nothing. `group_not_found` then has the result in `if_created`.",
         ),
-        lease_ttl: textThat("TTL of leases whose dump does not say it, as in etcd's."),
+        lease_ttl: textThat("TTL of leases whose dump does not say it, as in etcd's. Such a dump needs it."),
+        revive_tokens: reviveTokens,
         part: described(
           whole,
           "Numbers the requests of one import from 1 on. They share an Idempotency-Key, and with it their leases.",
@@ -259,7 +265,9 @@ export const backupDescription: ResourceDescription = {
           whole,
           "The revision to continue above, in place of the dump's. Only this applies to a `part`.",
         ),
-        compare: flag("`true`: a dry run that also counts the keys that differ from the dump."),
+        compare: flag(
+          "`true`: a dry run that also counts the keys that differ from the dump, and in `overwritten` those of them that exist.",
+        ),
         accept_loss: flag("`true`: imports a dump that shows signs of loss."),
         format: textThat("`lines`, `workers-kv`, `consul` or `etcd`. Default: detected from the content."),
       },
@@ -288,6 +296,8 @@ export const backupDescription: ResourceDescription = {
       id: "restore",
       summary: "Writes a backup of the group to a group, and compares the two.",
       description:
+        "The target is backed up first. If that is impossible, a restore that would replace or delete values " +
+        "fails, with their number in `overwritten`. That includes a restore of a group from its own backup without `time` or `revision`.\n\n" +
         "With an `Idempotency-Key`, a retry continues where the earlier one stopped. A restore may keep running " +
         "after its client has disconnected, unless the request has `Accept: text/event-stream`. The health report " +
         "lists an interrupted restore until you finish or abandon it. If a new request restores the same keys into their own group, names no " +
@@ -301,6 +311,8 @@ export const backupDescription: ResourceDescription = {
         exact: flag("`true`: deletes the keys below the prefix that the state lacks."),
         allow_empty: flag("`true`: lets `exact` delete keys if the state has none."),
         lease_ttl: textThat("TTL of leases whose backup does not say it."),
+        accept_loss: flag("`true`: replaces or deletes values of the target even if no backup has them."),
+        revive_tokens: reviveTokens,
         former,
         if_absent: ifAbsent,
         dry_run: flag("`true`: checks the backup and writes nothing."),

@@ -371,9 +371,19 @@ export class Archive {
     await this.putJson(`${backup.id}/lost.json`, lastOf(backup).revision);
   }
 
-  /** The progress of a restore. Null for a new one. */
+  /** The progress of the restore that has last begun under this name. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
-    return await this.json<Restored>(`restores/${name}.json`);
+    const path = `restores/${name}.`;
+    const paths = (await this.objects(this.folder + path)).map(({ key }) => key.slice(this.folder.length));
+    const own = paths.filter((one) => /^(?:\d+\.)?json$/.test(one.slice(path.length)));
+    const records = (await Promise.all(own.map((one) => this.json<Restored>(one)))).filter((one) => one !== null);
+    return records.toSorted((one, other) => other.startMs - one.startMs || other.parts - one.parts)[0] ?? null;
+  }
+
+  /** If an earlier attempt has left only its record, a bucket lock may protect that. The new one then lies beside it. */
+  async beginRestore(name: string, begun: Restored): Promise<void> {
+    const isStored = await this.putRestored(name, begun).then(() => true, ignoringLock);
+    if (isStored !== true) await this.putRestored(`${name}.${begun.startMs}`, begun);
   }
 
   async putRestored(name: string, restored: Restored): Promise<void> {

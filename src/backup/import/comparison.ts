@@ -13,6 +13,7 @@ import { readLeases } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import { type Item, noLease } from "../../kv/model.ts";
+import { isPrivate } from "../../kv/private-keys.ts";
 import type { LeaseTerms } from "../../kv/query-model.ts";
 import { RowHash } from "../../sql/row-hash.ts";
 import { splitByCount } from "../../support/split.ts";
@@ -111,6 +112,8 @@ export class Comparison {
   equal = 0;
   /** The keys that are missing or different. */
   differing = 0;
+  /** The keys that exist with another content. Private keys do not count, because they change with those of their users. */
+  changed = 0;
   /** The equal keys whose lifetimes are not compared yet, without their values. */
   private readonly leased: { readonly item: Item; readonly leftMs: number; readonly sharesLease: boolean }[] = [];
   private readonly readBack = new ReadBack();
@@ -129,7 +132,10 @@ export class Comparison {
     } else if (content === contentOf(entryOf(item, null)) && (leftMs === null) === (item.lease === noLease)) {
       this.equal += 1;
       if (leftMs !== null) this.leased.push({ item: withoutValue(item), leftMs, sharesLease });
-    } else this.differing += 1;
+    } else {
+      this.differing += 1;
+      if (!isPrivate(item.key)) this.changed += 1;
+    }
   }
 
   /** Reads the keys of these entries, and adds them. @param isKept whether `finish` checks them again */

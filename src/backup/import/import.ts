@@ -226,9 +226,9 @@ export class Importer {
     const open = await retries.read(() => withKeptParts(store, [...rest.values()]));
     if (open === null) return;
     await this.leases.grant(open, retries);
-    const { system, ifAbsent } = this.options;
+    const { system } = this.options;
     const putsOf = (chunk: Chunk): readonly Entry[] => this.wantedOf(chunk).filter(needsPut);
-    const guards = system === null ? [] : await retries.read(() => system.guard(open.map(putsOf), ifAbsent));
+    const guards = system === null ? [] : await retries.read(() => system.guard(open.map(putsOf)));
     if (guards === null) return;
     const commands = await Promise.all(open.map((chunk, at) => this.commandOf(chunk, guards[at])));
     const answers = await this.propose(open, commands);

@@ -34,13 +34,21 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
   return archive !== null;
 }
 
+/** Backs up a group that has no backup. Returns false if the bucket has one of an earlier group with this name. */
+export async function makeFirstBackup({ cluster, target }: StoreClient): Promise<boolean> {
+  const bucket = target.env.RAFT_BACKUPS;
+  const archive = bucket && (await openArchive(cluster, target, bucket));
+  if (archive === undefined || (await archive.list()).some(({ after }) => after === null)) return false;
+  await backUp(cluster, target, archive, withoutPlan);
+  return true;
+}
+
 /**
  * Runs the writes of a restore between two backups. The first backup saves the values that they replace, and the second
  * makes the restored state the newest one. If other clients change a key twice between the two, its first value can be
  * lost.
  *
- * If a backup fails, that only adds a warning, because a damaged backup or a full group may be the reason for the
- * restore.
+ * If a backup fails, that only adds a warning, because `requireSavedTarget` has already decided about the present values.
  */
 export async function betweenBackups<Result>(
   store: StoreClient,

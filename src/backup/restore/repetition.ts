@@ -104,7 +104,8 @@ function stateOf({ revision, timeMs }: Omit<Moment, "backup">): string {
  * Returns the HTTP request that restores `state`, for the advice in an error. raftctl converts this text into its own
  * command.
  */
-function textOf({ from, into, choices }: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
+function textOf(request: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
+  const { from, into, choices } = request;
   const { only, prefix, exact, allowsEmpty, ifAbsent, leaseTtlMs, dryRun } = choices;
   const parameters = {
     into: into.group,
@@ -115,6 +116,8 @@ function textOf({ from, into, choices }: RestoreRequest, archive: Archive, state
     if_absent: ifAbsent,
     lease_ttl: leaseTtlMs !== null && `${leaseTtlMs}ms`,
     former: archive.isFormer,
+    accept_loss: request.acceptsLoss,
+    revive_tokens: request.revivesTokens,
     dry_run: dryRun,
     revision: state.revision,
   };

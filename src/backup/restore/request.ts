@@ -10,8 +10,12 @@ export interface RestoreRequest {
   readonly into: Target;
   readonly wanted: WantedMoment;
   readonly choices: Omit<RestoreOptions, "once" | "name" | "system" | "signal" | "reserve">;
-  /** Whether it means the backups of a deleted group. Undefined if the caller has not said. */
-  readonly former: boolean | undefined;
+  /** Whether it means the backups of a deleted group. */
+  readonly former: boolean;
+  /** Whether it may replace or delete values of the target that no backup has. */
+  readonly acceptsLoss: boolean;
+  /** Whether it may undo revocations and changes of tokens and users. */
+  readonly revivesTokens: boolean;
   readonly once: IdempotencyKey | null;
   /** The parameters that a repetition must have too. */
   readonly identity: readonly (string | undefined)[];

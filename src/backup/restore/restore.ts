@@ -152,13 +152,16 @@ export class Restore {
     return { ...importer.counts, differing: comparison.differing, extra, remembered };
   }
 
-  /** Counts the keys that the group has with another content than the state. Private keys change with those of their users. */
+  /**
+   * Counts the keys that the group has with another content than the state, and with `exact` also those that the state
+   * lacks. Private keys change with those of their users.
+   */
   async countOverwritten(): Promise<number> {
     let count = 0;
     for await (const pairs of this.pairs()) {
       for (const [expected, item] of pairs) {
-        if (expected === null || item === null || isPrivate(item.key)) continue;
-        if (expected.content !== contentOf(entryOf(item, null))) count += 1;
+        if (item === null || isPrivate(item.key)) continue;
+        if (expected === null ? this.options.exact : expected.content !== contentOf(entryOf(item, null))) count += 1;
       }
     }
     return count;

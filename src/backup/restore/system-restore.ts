@@ -1,5 +1,5 @@
 /**
- * Keeps a restore or an import of the system group from undoing the deletion or the creation of a group.
+ * Keeps a restore or an import of the system group from bringing back rights that have ended.
  *
  * The system group has the directory of groups, the tokens and etcd's users. Suppose that it is backed up on Monday,
  * with a token for `shop`. On Tuesday `shop` is deleted, and another team creates a new `shop`, its "successor". If
@@ -10,6 +10,9 @@
  * one, so that no entry goes back. It also removes from the saved tokens and users the rights in each group that was
  * deleted since. Groups of one name are distinguished by their epoch, and `stageOf` orders their creations and
  * deletions.
+ *
+ * A token may also have been revoked, rotated or narrowed on Tuesday. So a saved token, or a group's record of users, is
+ * written only if the system group has never had it, as in a new deployment.
  */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
@@ -22,7 +25,7 @@ import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../..
 import { usersKey } from "../../cluster/system/users/record.ts";
 import { isIdentifier, systemGroup } from "../../env.ts";
 import type { Compare } from "../../kv/model.ts";
-import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
+import { keyHas, keysWithPrefix } from "../../kv/operations.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
 import { encodeJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
@@ -36,8 +39,14 @@ const [groupsPrefix, usersPrefix] = [latin1FromBytes(directoryPrefix), latin1Fro
 /** The number of groups or tokens that are read at the same time. */
 const maxAsked = 16;
 
+interface Choices {
+  readonly ifAbsent: boolean;
+  /** Whether the caller wants the saved tokens and users even if they were revoked or changed since. */
+  readonly revivesTokens: boolean;
+}
+
 const overtaken =
-  "A group was deleted or a token was revoked during this request. Retry the request, and it will skip that group or token.";
+  "A group was deleted, or a token or user was changed, during this request. Retry the request, and it will skip them.";
 
 /**
  * Adapts the entries of one restore or import of the system group. Such a restore does not roll back the other groups,
@@ -48,6 +57,8 @@ export class SystemRestore {
   private readonly store: StoreClient;
   private readonly saved = new Map<string, GroupEntry>();
   private current = new Map<string, GroupEntry>();
+  private readonly choices: Choices;
+  /** The keys of the tokens and users that were revoked or changed since the backup, or may have been. */
   private readonly revoked = new Set<string>();
   /**
    * For each group in which a saved token or user has rights: whether the group's nodes or the bucket show that it was
@@ -65,15 +76,16 @@ export class SystemRestore {
   /** The export that the first entry of a dump belongs to. All other entries must belong to the same one. */
   private first: { readonly source: DumpedEntry["source"] } | undefined;
 
-  private constructor(store: StoreClient) {
+  private constructor(store: StoreClient, choices: Choices) {
     this.store = store;
+    this.choices = choices;
   }
 
   /** Returns null unless the target is the system group. */
-  static of(store: StoreClient, renamesKeys: boolean): SystemRestore | null {
+  static of(store: StoreClient, renamesKeys: boolean, choices: Choices): SystemRestore | null {
     if (store.target.group !== systemGroup) return null;
     if (renamesKeys) throw new ApiError("invalid_parameter", "prefix can't be used for the system group.");
-    return new SystemRestore(store);
+    return new SystemRestore(store, choices);
   }
 
   /** Collects the backup's directory of groups from its entries, in `saved`. */
@@ -107,7 +119,7 @@ export class SystemRestore {
   }
 
   /**
-   * Runs `read`, `settle`, `findSuccessors` and `adapt` on the next entries of an import, whose dump can be read only
+   * Runs `read`, `settle`, `findSuccessors`, `spareRevoked` and `adapt` on the next entries of an import, whose dump can be read only
    * once. That works because an export has the directory before the tokens and users.
    */
   async take(entries: readonly DumpedEntry[], merged: Uint8Array | null): Promise<DumpedEntry[]> {
@@ -126,6 +138,7 @@ export class SystemRestore {
     const extent = this.first?.source?.extent;
     const hasDirectory = extent === "all" || (extent === "range" && this.saved.size > 0);
     if (!hasDirectory) this.refuseSuccessors(entries);
+    await this.spareRevoked(this.adapt(entries));
     return this.adapt(entries);
   }
 
@@ -169,39 +182,57 @@ export class SystemRestore {
    * A group may be deleted or a token revoked between `adapt` and the write. Throws if that has happened to these entries.
    * Otherwise returns for each list the compares that fail if it happens from now on.
    */
-  async guard(lists: readonly (readonly Entry[])[], ifAbsent: boolean): Promise<readonly (readonly Compare[])[]> {
+  async guard(lists: readonly (readonly Entry[])[]): Promise<readonly (readonly Compare[])[]> {
     const { revision } = await this.store.query("status", { kind: "status" });
     await this.readDirectory();
     const directory = keysWithPrefix(directoryPrefix);
     const isUnchanged: Compare = { ...directory, target: "mod", result: "less", operand: revision + 1 };
-    const exists = (key: Uint8Array): Compare => ({ ...oneKey(key), target: "create", result: "greater", operand: 0 });
     const guards: Compare[][] = [];
     for (const entries of lists) {
-      const valid = ifAbsent ? await this.spareRevoked(entries) : [];
+      const records = await this.spareRevoked(entries);
       const adapted = this.adapt(entries);
       if (entries.some((entry, at) => entry !== adapted[at])) throw new ApiError("precondition_failed", overtaken);
-      guards.push([isUnchanged, ...valid.map(exists)]);
+      guards.push([isUnchanged, ...records]);
     }
     return guards;
   }
 
   /**
-   * Leaves out the tokens whose deletion is in the history. They are absent, but they are not lost. Returns the keys of those
-   * that exist.
+   * Leaves out the tokens and users that were revoked or changed since they were saved. Returns compares that hold while
+   * the others stay as they are.
+   *
+   * @param entries the result of `adapt`
    */
-  async spareRevoked(entries: readonly Entry[]): Promise<readonly Uint8Array[]> {
-    const valid: Uint8Array[] = [];
-    const tokens = entries.filter(({ key, value }) => value !== null && latin1FromBytes(key).startsWith(tokenPrefix));
-    for (let from = 0; from < tokens.length; from += maxAsked) {
-      const reads = tokens.slice(from, from + maxAsked).map(async ({ key }) => {
+  async spareRevoked(entries: readonly Entry[]): Promise<readonly Compare[]> {
+    const { ifAbsent, revivesTokens } = this.choices;
+    const records = entries.filter(isCredential);
+    if (records.length === 0 || (revivesTokens && !ifAbsent)) return [];
+    const compares: Compare[] = [];
+    const missing: Uint8Array[] = [];
+    await visitItems(this.store, records, (entry, item) => {
+      compares.push(keyHas(entry.key, "mod", item?.modRevision ?? 0));
+      if (item === null) missing.push(entry.key);
+      else if (!ifAbsent && !hasContent(item, entry)) this.revoked.add(latin1FromBytes(entry.key));
+    });
+    const unknown: Uint8Array[] = [];
+    for (let from = 0; from < missing.length; from += maxAsked) {
+      const reads = missing.slice(from, from + maxAsked).map(async (key) => {
         const query = { kind: "history", key, before: 0, limit: 1, withValues: false } as const;
         const [last] = (await this.store.query("history", query)).items;
         if (last?.version === 0) this.revoked.add(latin1FromBytes(key));
-        else if (last !== undefined) valid.push(key);
+        else unknown.push(key);
       });
       await Promise.all(reads);
     }
-    return valid;
+    // After a compaction, a revoked token looks like one that the group has never had.
+    if (
+      unknown.length > 0 &&
+      !revivesTokens &&
+      (await this.store.query("status", { kind: "status" })).compactRevision > 1
+    ) {
+      for (const key of unknown) this.revoked.add(latin1FromBytes(key));
+    }
+    return compares;
   }
 
   /** The groups that exist after `settle`. */
@@ -221,12 +252,12 @@ export class SystemRestore {
   spares(key: Uint8Array): boolean {
     const text = latin1FromBytes(key);
     if (text.startsWith(groupsPrefix) || this.revoked.has(text) || this.unchanged.has(text)) return true;
-    return text.startsWith(usersPrefix) && this.wasDeletedSince(text.slice(usersPrefix.length));
+    return this.hasFormerUsers(key);
   }
 
   /** The entries as they are to be written. */
   adapt<Kind extends Entry>(entries: readonly Kind[]): Kind[] {
-    const users = entries.filter(({ key }) => latin1FromBytes(key).startsWith(usersPrefix) && this.spares(key));
+    const users = entries.filter(({ key }) => this.hasFormerUsers(key));
     for (const group of users.flatMap(groupsGrantedBy)) this.withheld.add(group);
     return entries
       .filter(({ key }) => !this.spares(key))
@@ -236,6 +267,11 @@ export class SystemRestore {
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
+  }
+
+  private hasFormerUsers(key: Uint8Array): boolean {
+    const text = latin1FromBytes(key);
+    return text.startsWith(usersPrefix) && this.wasDeletedSince(text.slice(usersPrefix.length));
   }
 
   /** Returns the groups that are removed from a saved token. */
@@ -296,6 +332,10 @@ export class SystemRestore {
 async function recordedEpoch(cluster: ClusterClient, target: Target): Promise<number> {
   const record = await cluster.askNode(target, memberRecord.node, memberRecord.path, []);
   return record.kind === "answer" ? record.position.generation : -1;
+}
+
+function isCredential({ key, value }: Entry): boolean {
+  return value !== null && [tokenPrefix, usersPrefix].some((prefix) => latin1FromBytes(key).startsWith(prefix));
 }
 
 function tokenIn({ key, value }: Entry): TokenRecord | undefined {

@@ -23,7 +23,7 @@ import { executeRestore } from "../restore/execute.ts";
 import { planRestore } from "../restore/plan.ts";
 import type { RestoreRequest } from "../restore/request.ts";
 import type { WantedMoment } from "../restore/restore-point.ts";
-import { leaseTtlMsOf } from "./transfer-routes.ts";
+import { exposedRecords, leaseTtlMsOf, revivesTokensIn } from "./transfer-routes.ts";
 import { backupTimeoutMs } from "../archive/schedule.ts";
 
 /** The parameters that identify a restore. */
@@ -74,17 +74,19 @@ function parseRestore({ c, request, headers, target: from, parameters }: GroupRe
     throw new ApiError("invalid_parameter", "into must name the group to write to, preferably a new one.");
   }
   const [wanted, choices] = [wantedMomentOf(parameters), choicesOf(parameters)];
-  const former = parameters.has("former") ? parameters.firmFlag("former") : undefined;
+  const [former, acceptsLoss] = [parameters.firmFlag("former"), parameters.firmFlag("accept_loss")];
+  const revivesTokens = revivesTokensIn(group, parameters);
   const timeoutMs = Math.max(from.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const into = storeTarget(c.env, group, timeoutMs, keepAliveOf(c), from.access, from.writes);
   if (group === systemGroup && from.group !== systemGroup) {
     const message = `${systemGroup} can be restored only from its own backup, not from one of ${from.group}.`;
     throw new ApiError("invalid_parameter", message);
   }
+  if (from.group === systemGroup && group !== systemGroup) throw exposedRecords("invalid_parameter", group);
   if (choices.exact && group !== from.group && rawPath(request) === "/v1/restore") throw unnamedSource(group);
   tieRepetition(headers, into);
   const identity = identifying.map((name) => parameters.bytes(name)?.join());
-  return { from, into, wanted, choices, former, once, identity };
+  return { from, into, wanted, choices, former, acceptsLoss, revivesTokens, once, identity };
 }
 
 /**

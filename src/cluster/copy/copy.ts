@@ -15,6 +15,7 @@ import type { IdempotencyKey } from "../base/idempotency.ts";
 import { StoreClient, type StoreOutcome } from "../store/store.ts";
 import { copyPage, type Tally, tallyOf } from "./copy-page.ts";
 import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
+import { refuseEarlierRights } from "./revert.ts";
 
 /** The outcome of one page. Its counts do not include companions. */
 type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: string };
@@ -33,6 +34,7 @@ const refusals = [
 ] as const;
 
 export async function nextPage(store: StoreClient, copy: Copy, once: IdempotencyKey | null): Promise<Page> {
+  if (copy.revision > 0) refuseEarlierRights(store);
   const deadline = new Deadline(store.target.timeoutMs);
   const companions = companionsOf(copy);
   const begun = companions.findIndex(

@@ -1,5 +1,6 @@
 /** Puts back the value that a key had at an earlier revision. */
 
+import { systemGroup } from "../../env.ts";
 import { maxValueBytes } from "../../kv/limits.ts";
 import {
   type Compare,
@@ -38,6 +39,7 @@ export async function revertKeyTo(
   revision: number,
   conditions: KeyConditions,
 ): Promise<KeyWrite<"put">> {
+  refuseEarlierRights(store);
   const { expected, idempotencyKey } = conditions;
   const compares = comparesOf(key, expected);
   const deadline = new Deadline(store.target.timeoutMs);
@@ -72,6 +74,14 @@ export async function revertKeyTo(
   const build = (nowMs: number): TxnOperation =>
     conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
   return reverted(await timed().command("txn", build, conditions), conditions);
+}
+
+/** Throws for the system group, in which an earlier value can make a revoked token valid again. */
+export function refuseEarlierRights({ target }: StoreClient): void {
+  if (target.group !== systemGroup) return;
+  const cause = `An earlier value of ${systemGroup} can make a revoked token valid again, or widen its rights.`;
+  const advice = "Create or change the token instead. If you do mean that, restore the key with revive_tokens=true.";
+  throw new ApiError("invalid_group", `${cause} ${advice}`);
 }
 
 type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly hasLeftLease?: boolean };

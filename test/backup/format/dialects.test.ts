@@ -39,20 +39,21 @@ test.each([
   ["workers-kv", bulkGet, 1, 0],
   ["workers-kv", bulkGetText, 1, 0],
   ["workers-kv", bulkGetAnyNames, 2, 0],
-  ["etcd", etcd, 2, 1],
+  ["etcd", etcd, 2, 0],
   ["etcd", etcdSorted, 1, 0],
   ["etcd", `${etcdSorted}\r\n\uFEFF${etcdSorted.replace("aw==", "bA==")}\n`, 2, 0],
   ["etcd", snapshot, 1, 0],
   ["etcd", '{"key":"aw==","create_revision":2,"mod_revision":3,"version":2,"value":"Ynw="}', 1, 0],
 ])("a dump of %s is recognized: %.60j", async (format, dump, keys, expired) => {
   const client = new BackupClient();
-  expect(await client.imported(dump)).toMatchObject({ format, keys, created: keys - expired, expired });
+  const query = `?lease_ttl=1h&accept_loss=${dump.includes("null")}`;
+  expect(await client.imported(dump, query)).toMatchObject({ format, keys, created: keys - expired, expired });
   const copy = await client.get("/v1/groups/copy/kv/k");
   expect(await copy.text()).toBe("b|");
   const hasFlags = format === "consul" || dump === bulkPut;
   expect(copy.headers.get("x-raft-metadata")).toBe(hasFlags ? '{"flags":42}' : null);
   const { body } = new Response(inPieces(dump, 5));
-  const again = await client.send("POST", "/v1/groups/copy/import", { body, duplex: "half" } as RequestInit);
+  const again = await client.send("POST", `/v1/groups/copy/import${query}`, { body, duplex: "half" } as RequestInit);
   expect(await again.json()).toMatchObject({ format, keys, replaced: keys - expired, expired });
 });
 
@@ -81,13 +82,16 @@ test("the list that `raftctl export` writes keeps its encodings, types and lifet
   expect(await client.entries("copy")).toMatchObject([a, { ...b, ttl_ms: expect.any(Number) as number }, ...rest]);
 });
 
-test("an entry with the lease 0 has no lease, and one with another lease takes lease_ttl", async () => {
+test("an entry with the lease 0 has no lease, and one with another lease needs lease_ttl", async () => {
   const list = '[{"key":"a","value":"1","lease":0},{"key":"b","value":"2","lease":"7"}]';
-  expect(await new BackupClient().imported(list)).toMatchObject({ format: "lines", created: 1, expired: 1 });
+  await expect(new BackupClient().imported(list)).rejects.toThrow(
+    /key \\"b\\" has a lease.*lease_ttl=1h.*"imported":0/,
+  );
   expect(await new BackupClient().imported(list, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
 });
 
-test.each(["", "?lease_ttl=1m"])("a repetition can't change the lease_ttl of the import %s", async (query) => {
+test("a repetition can't change the lease_ttl of the import", async () => {
+  const query = "?lease_ttl=1m";
   const [client, once] = [new BackupClient(), { "idempotency-key": "1" }];
   await client.imported(etcd, query, once);
   const { revision } = client.nodes.group("copy");
@@ -135,9 +139,9 @@ test.each([
 });
 
 test.each(['{"key":"L2FwcA==","value":"eA=="}', '[{"key":"L2FwcA==","value":"eA=="}]'])(
-  "the picked fields of etcd in %s are text with a warning, unless the format is named",
+  "the picked fields of etcd in %s are refused, unless the format is named",
   async (dump) => {
-    expect((await new BackupClient().imported(dump)).losses).toEqual([expect.stringContaining("format=etcd")]);
+    await expect(new BackupClient().imported(dump)).rejects.toThrow(/format=etcd.*If they are text/);
     const client = new BackupClient();
     expect((await client.imported(dump, "?format=etcd")).losses).toBeUndefined();
     expect(await client.pairs("copy")).toEqual(["/app=x"]);
@@ -151,18 +155,13 @@ test.each([
   ["a count", etcd.replace('"count":2', '"count":3'), "has 2 keys, but its count is 3"],
   ["a count alone", '{"header":{"cluster_id":"1"},"count":"5"}', "has 0 keys, but its count is 5"],
   ["keys without values", keysOnly, "--keys-only"],
-  ["keys without values behind others", `${etcd}\n${keysOnly}`, "--keys-only"],
+  ["keys without values behind others", `${etcdSorted.replace("aw==", "YQ==")}\n${keysOnly}`, "--keys-only"],
   ["keys without values before others", `${keysOnly}\n${etcd}`, "--keys-only"],
   ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
   ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
   ["an error", '[{"key":"a","value":"1"}]\nError: failed', 'followed by other text: "Error: failed"'],
   ["a stray member", '{"a":"1"} "b":"2"', "followed by other text"],
-])("a dump that shows a loss by %s is imported with a warning", async (_, dump, sign) => {
-  const { losses } = await new BackupClient().imported(dump);
-  expect(losses).toContainEqual(expect.stringContaining(sign));
-});
-
-test.each([
+  ["a key without a value", '{"a":"1","gone":null}', 'skipped: "gone"'],
   ["an unknown first field", '{"type":"string","key":"k","value":"1"}', '"key" and "value"'],
   ["capitalized fields", '{"Key":"k","Value":"MQ=="}', '"Key" and "Value"'],
   ["repeated fields", '{"id":"k","text":"1"}\n{"id":"l","text":"2"}', '"id" twice'],
@@ -171,11 +170,11 @@ test.each([
   const client = new BackupClient();
   const refusal = { error: { code: "invalid_body", message: expect.stringContaining(sign) as string } };
   await client.put("/v1/groups/copy/kv/k", "mine");
-  for (const query of ["?dry_run=true", ""]) {
+  for (const query of ["?lease_ttl=1h&dry_run=true", "?lease_ttl=1h"]) {
     expect(await (await client.import(dump, query)).json()).toMatchObject(refusal);
   }
   expect(await client.pairs("copy")).toEqual(["k=mine"]);
-  const { losses } = await client.imported(dump, "?accept_loss=true");
+  const { losses } = await client.imported(dump, "?lease_ttl=1h&accept_loss=true");
   expect(losses).toContainEqual(expect.stringContaining(sign));
 });
 

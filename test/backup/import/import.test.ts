@@ -321,16 +321,6 @@ describe("an import that a quota refuses", () => {
   });
 });
 
-test("an export of the system group goes only to a group that the path names", async () => {
-  const client = new BackupClient();
-  await client.send("POST", "/v1/tokens", { body: '{"name":"ann","role":"reader"}' });
-  const body = await client.export("?prefix=tokens/", "_system");
-  const response = await client.send("POST", "/v1/import", { body });
-  expect(await client.pairs()).toEqual([]);
-  expect(await messageOf(response)).toContain("/v1/groups/_system/import");
-  expect(await client.imported(body, "", {}, "default")).toMatchObject({ created: 1 });
-});
-
 test.each(["", "&dry_run=true"])("with if_absent a deletion counts as skipped %s", async (more) => {
   const client = new BackupClient();
   await client.imported('{"key":"a","value":"1"}');

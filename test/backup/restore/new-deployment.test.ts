@@ -160,7 +160,7 @@ test.each(["unused", "used"])(
   "a time before the deployment can be restored again to a group that was %s",
   async (kind) => {
     await backUp(deploy(), "precious");
-    const restore = `/v1/groups/shop/restore?into=shop&time=${new Date(Date.now() + 1000).toISOString()}`;
+    const restore = `/v1/groups/shop/restore?into=shop&accept_loss=true&time=${new Date(Date.now() + 1000).toISOString()}`;
     const client = deploy();
     if (kind === "used") await client.put("/v1/groups/shop/kv/a", "new");
     expect(await client.post(restore)).toHaveProperty("verified", true);
@@ -193,7 +193,10 @@ test.each([
   ["copy", 0],
   ["copy", 7],
 ])("a restore into %s after %i writes does not repeat one of the lost deployment", async (into, writes) => {
-  const restore = [`/v1/groups/shop/restore?into=${into}`, { "idempotency-key": "restore-1" }] as const;
+  const restore = [
+    `/v1/groups/shop/restore?into=${into}&accept_loss=true`,
+    { "idempotency-key": "restore-1" },
+  ] as const;
   const lost = deploy();
   await backUp(lost, "rehearsed");
   expect(await lost.post(...restore)).toHaveProperty("verified", true);
@@ -452,7 +455,9 @@ test.each([
   const client = deploy();
   client.runClock(into);
   for (let count = 0; count < writes; count += 1) await client.put(`/v1/groups/${into}/kv/early`, "1");
-  expect(await client.post(`/v1/groups/shop/restore?into=${into}&exact=true`)).toMatchObject({ verified: true });
+  expect(await client.post(`/v1/groups/shop/restore?into=${into}&exact=true&accept_loss=true`)).toMatchObject({
+    verified: true,
+  });
   expect(client.nodes.group(into).revision).toBeGreaterThan(lost.nodes.group("shop").revision);
 });
 
@@ -545,7 +550,7 @@ test("the restore of a successor ends earlier rights, and backups of the system 
   await grant("later");
   const [pairs, saved] = [await client.pairs("_system"), await client.export("", "_system")];
   for (const prefix of ["tokens/", "users/"]) await client.delete(`${keys}?prefix=${prefix}`);
-  expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
+  expect(await client.imported(saved, "?revive_tokens=true", {}, "_system")).not.toHaveProperty("deleted_groups");
   expect(await client.pairs("_system")).toEqual(pairs);
 });
 
@@ -570,7 +575,7 @@ test.each([
     );
   }
   expect(await here.pairs("shop")).toEqual(["a=first"]);
-  expect(await here.post(`${restore}shop`)).toMatchObject(outcome);
+  expect(await here.post(`${restore}shop&accept_loss=true`)).toMatchObject(outcome);
 });
 
 test("a restore names a node that the new deployment has in another region", async () => {

@@ -137,11 +137,13 @@ describe("a restore", () => {
     expect(await client.pairs("check")).toEqual(["a/1=old", "a/2=old", "b/1=old"]);
   });
 
-  test("to a revision goes on with a warning if its target can't be backed up", async () => {
+  test("to a revision that accepts the loss goes on with a warning if its target can't be backed up", async () => {
     const { client, bucket } = await backedUp();
     const { revision } = await (await client.put("/v1/kv/a/1", "new")).json<{ revision: number }>();
     vi.spyOn(bucket, "put").mockRejectedValue(new Error("read only"));
-    expect(await client.post(`/v1/restore?into=default&exact=true&revision=${revision - 1}`)).toMatchObject({
+    expect(
+      await client.post(`/v1/restore?into=default&exact=true&accept_loss=true&revision=${revision - 1}`),
+    ).toMatchObject({
       verified: true,
       warning: expect.stringContaining("could not be backed up before") as unknown,
     });
@@ -150,12 +152,19 @@ describe("a restore", () => {
   test("rolls back one prefix or the whole group in place", async () => {
     const { client } = await backedUp();
     for (const key of ["a/1", "a/3", "b/1", "b/2"]) await client.put(`/v1/kv/${key}`, "new");
-    const rollBack = "/v1/restore?into=default&only=a/&exact=true";
+    const rollBack = "/v1/restore?into=default&only=a/&exact=true&accept_loss=true";
     expect(await client.post(`${rollBack}&dry_run=true`)).toMatchObject({ replaced: 2, deleted: 1, dry_run: true });
     expect(await client.post(rollBack)).toMatchObject({ replaced: 2, deleted: 1, verified: true });
     expect(await client.pairs()).toEqual(["a/1=old", "a/2=old", "b/1=new", "b/2=new"]);
-    expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: false, differing: 0, extra: 1 });
-    expect(await client.post("/v1/restore?into=default&exact=true")).toMatchObject({ deleted: 1, verified: true });
+    expect(await client.post("/v1/restore?into=default&accept_loss=true")).toMatchObject({
+      verified: false,
+      differing: 0,
+      extra: 1,
+    });
+    expect(await client.post("/v1/restore?into=default&exact=true&accept_loss=true")).toMatchObject({
+      deleted: 1,
+      verified: true,
+    });
     await client.post("/v1/restore?into=copy&only=a/&prefix=x/");
     expect(await client.pairs("copy")).toEqual(["x/1=old", "x/2=old"]);
   });
@@ -167,7 +176,7 @@ describe("a restore", () => {
     await client.post("/v1/restore?into=copy", once);
     for (const group of ["default", "copy"]) await client.put(`/v1/groups/${group}/kv/word`, "buckeroo");
     expect(await client.post("/v1/restore?into=copy", once)).toMatchObject({ verified: false, differing: 1 });
-    expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: true });
+    expect(await client.post("/v1/restore?into=default&accept_loss=true")).toMatchObject({ verified: true });
     expect(await client.pairs()).toContain("word=plumless");
   });
 
@@ -177,7 +186,7 @@ describe("a restore", () => {
     await client.post("/v1/backups");
     for (const group of ["default", "copy"]) {
       await client.put(`/v1/groups/${group}/kv/a/1`, "own");
-      const restore = `/v1/groups/default/restore?into=${group}`;
+      const restore = `/v1/groups/default/restore?into=${group}&accept_loss=true`;
       expect(await client.post(`${restore}&exact=true&dry_run=true`)).toMatchObject({ deleted: 1 });
       expect(await client.post(restore)).toMatchObject({ deleted: 0, verified: false, differing: 0, extra: 1 });
       expect(await client.pairs(group)).toContain("a/1=own");
@@ -239,7 +248,7 @@ describe("a restore", () => {
     const lines = a.split(/(?<=\n)/);
     expect(await client.imported(a + b)).toMatchObject({ keys: 3, verified: true });
     for (const text of [lines.slice(0, 2).join("") + b, b + lines.slice(2).join("")]) {
-      expect(await client.imported(text)).toMatchObject({
+      expect(await client.imported(text, "?accept_loss=true")).toMatchObject({
         verified: false,
         losses: { length: 1 },
       });
@@ -619,7 +628,7 @@ test("a rollback with the Idempotency-Key of another restore is a restore of its
   await client.post("/v1/backups");
   for (const key of ["a/1", "b/1", "b/2"]) await client.put(`/v1/kv/${key}`, "new");
   for (const only of ["a/", "b/"]) {
-    expect(await client.post(`/v1/restore?into=default&exact=true&only=${only}`, used)).toMatchObject({
+    expect(await client.post(`/v1/restore?into=default&exact=true&accept_loss=true&only=${only}`, used)).toMatchObject({
       verified: true,
     });
   }

@@ -81,9 +81,10 @@ describe("the unique lookup", () => {
       const accounts = accountsOf(raft);
       await accounts.createAccount("1", { email: "a@x", name: "Ada" });
       expect(await project.trigger()).toBeNull();
+      const { revision } = await raft.list({ limit: 1 });
       await accounts.deleteAccount("1");
       await accounts.createAccount("2", { email: "a@x", name: "Ada" });
-      await new RaftAdmin(raft).restore({ into: "default", only: "account", exact: true });
+      await new RaftAdmin(raft).restore({ into: "default", revision, only: "account", exact: true });
       expect(await contentOf(raft, "account")).toEqual({ "-emails/a@x": "1", "s/1": '{"email":"a@x","name":"Ada"}' });
     }));
 

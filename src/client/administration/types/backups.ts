@@ -47,8 +47,10 @@ interface LoadOptions extends CallOptions {
   readonly if_absent?: boolean | undefined;
   /** Checks everything and writes nothing. */
   readonly dry_run?: boolean | undefined;
-  /** The time to live of leases for which the source has none, such as `1h`. */
+  /** The time to live of leases for which the source has none, such as `1h`. A dump with such leases needs it. */
   readonly lease_ttl?: string | undefined;
+  /** In `_system`, also restores the tokens and users that were revoked or changed since, with their old rights. */
+  readonly revive_tokens?: boolean | undefined;
 }
 
 export interface ImportOptions extends LoadOptions {
@@ -81,6 +83,8 @@ export interface RestoreOptions extends LoadOptions {
   readonly only?: string;
   /** Also deletes the keys that the backup does not have. */
   readonly exact?: boolean | undefined;
+  /** Replaces or deletes values of the target even if no backup has them. */
+  readonly accept_loss?: boolean | undefined;
   /** Lets `exact` delete keys even if the backup has none. */
   readonly allow_empty?: boolean | undefined;
   /** Uses a backup of a deleted group that had this name. */
@@ -116,7 +120,7 @@ export interface ImportResult {
   readonly differing?: number;
   /** The number of other keys that the target has below the prefix. */
   readonly extra?: number;
-  /** The number of tokens that were skipped because they are revoked. */
+  /** The number of tokens and records of users that were skipped, because they may have been revoked or changed since. */
   readonly revoked?: number;
   /** The groups that were deleted after the backup, whose users and rights of tokens were left out. */
   readonly deleted_groups?: readonly string[];
@@ -140,6 +144,6 @@ export interface ImportResult {
   readonly source_changed?: boolean;
   /** Present if a restore has selected no key, or has used the backup of another group. */
   readonly warning?: string;
-  /** Signs that the dump is incomplete or damaged. Only those that replace keys need `accept_loss`. */
+  /** The signs of an incomplete or damaged dump that `accept_loss` has accepted, and keys that have kept their values. */
   readonly losses?: readonly string[];
 }
