@@ -57,7 +57,7 @@ async function fromBucket(keys: number): Promise<void> {
   const raft = connect({ url: String(cluster.url), group });
   const { revision } = await raft.put("tenant/plan", "pro");
   await timed("full backup", "backup");
-  await timed("restore into a new group", `restore --into copy-${keys}`);
+  await timed("restore into a new group", `restore --into copy-${keys} --yes`);
   const rollBack = `restore --into ${group} --revision ${revision} --exact --yes`;
   await raft.put("tenant/plan", "free");
   await timed("rollback of a prefix with one key", `${rollBack} --only tenant/`);

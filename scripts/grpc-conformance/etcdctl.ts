@@ -192,7 +192,7 @@ async function checkUsers({ ctl, proxy, stage, check }: Scene): Promise<void> {
     await assert.rejects(new Etcdctl(url).run("get t"), /etcdserver: user name is empty/);
     const path = join(stage.folder, "root.db");
     await new Etcdctl(url, "--user=root:secret").run(`snapshot save ${path}`);
-    await stage.raftctl(["restore", path, "--prefix", "restored/"]).finish();
+    await stage.raftctl(["restore", path, "--prefix", "restored/", "--lease-ttl", "1h"]).finish();
     assert.equal(await ctl.run("get restored/shop/a --print-value-only"), "1");
   });
   await check("users and roles are revoked and deleted", async () => {

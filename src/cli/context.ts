@@ -140,18 +140,6 @@ export async function reportChange({ connection, output }: Context, result: obje
   if (process.stderr.isTTY) output.note(`in ${connection.name}`);
 }
 
-/**
- * Warns if a command writes earlier values of keys into the system group. Its keys are the tokens and users of the
- * deployment, so an earlier value can make a revoked token valid again.
- */
-export function warnOfOldTokens({ connection, output }: Context): void {
-  if (connection.group !== "_system") return;
-  const cause =
-    "This can make tokens valid again that were revoked, rotated or narrowed, with their old secrets and rights.";
-  const groups = "Those of a deleted group may reach a new one of that name.";
-  output.note(`${cause} ${groups} Check \`raftctl token list\`.`, "yellow");
-}
-
 /** Refuses an empty name, which often comes from an unset variable of a script, and must not select the default. */
 export function parseName(text: string): string {
   if (text.trim() === "") throw new InvalidArgumentError("The name is empty.");

@@ -57,9 +57,9 @@ double, whereas backup keeps all digits.
 The file can be a pipe, device or link, and keeps its mode and owner. Its old content stays until
 the new one is complete. If overwriting fails, the error names a temporary file with the export.`,
   backup: `
-Only you can read a new file. A backup that fails its checksum never replaces a file. Replacing a
-backup of another group or prefix gets a question or a warning. So does a name without a dot or
-slash, which may be meant as a command: write ./list for a file named list.`,
+Only you can read a new file. A backup that fails its checksum never replaces a file. Replacing
+anything but a backup of the same group and prefix needs a confirmation. So does a name without a dot
+or slash, which may be meant as a command: write ./list for a file named list.`,
   restore: `
 A file is checked completely before the first write. From the bucket, --group is the source, and
 --exact requires it. "verified" means that the group equals the backup, or for a file that it has
@@ -85,7 +85,7 @@ during which only the fencing token protects you. A daemon can escape on macOS, 
 Linux without prlimit. Node resets SIGHUP, so use setsid or tmux instead of nohup.
 
 With --etcd or a user, lock and elect take keys below both NAME/ and locks/NAME/ or elections/NAME/.
-A user without rights to both gets a warning, and excludes only clients of the etcd API.`,
+A user without rights to both needs --etcd-only, and then excludes only clients of the etcd API.`,
   watch: `
 If the command fails, raftctl exits with 1. A value that is too large for ETCD_WATCH_VALUE is in the
 temporary file that RAFTCTL_VALUE_FILE names.`,
@@ -104,7 +104,7 @@ can't be read gets a warning, and the exit code is still 0. The last 100 failed 
 are missing while the region of the first node in RAFT_MEMBERS is down.`,
   login: `
 The token is stored in ~/.config/raftctl/settings.json, and is sent only to that server. An address
-without a scheme means http://.`,
+without a scheme means https://, except on this machine.`,
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
   objects: `

@@ -87,14 +87,15 @@ export async function askSecret(question: string): Promise<string | undefined> {
 }
 
 /**
- * Asks before something that cannot be undone. Without a terminal, `--yes` must be given.
+ * Asks before something that cannot be undone. Without a terminal it refuses, and names the option that confirms.
  *
  * @param yes the command's `--yes`. Every caller must offer that option, because a script can run at a terminal too,
  * and a question would block it
+ * @param flag the option that the refusal names
  */
-export async function confirm(question: string, yes: boolean | undefined): Promise<void> {
+export async function confirm(question: string, yes: boolean | undefined, flag = "--yes"): Promise<void> {
   if (yes === true) return;
-  if (!canAsk()) throw new CliError(`${question} Add --yes to confirm.`, exitCode.usage);
+  if (!canAsk()) throw new CliError(`${question} Add ${flag} to confirm.`, exitCode.usage);
   const answer = await ask(`${question} [y/N]`);
   if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new CliError("Nothing was changed.", exitCode.refused);
 }

@@ -48,9 +48,9 @@ Exit codes:
 If the output's pipe closes, commands that read or hold a lock exit with 0. backup -, take and
 commands that print a secret exit with 7. All others finish their work.
 
-An option without effect gets a warning, or is refused if the command would write something else
-than you asked for. Use = to give a switch a value, or if a value starts with a dash:
---prefix=--old.`;
+Where a terminal gets a question, a script gets exit code 2, and the option that answers it.
+An option without effect is refused, or gets a warning if the command only reads.
+Use = to give a switch a value, or if a value starts with a dash: --prefix=--old.`;
 
 export function createProgram(): Command {
   const program = new Command("raftctl")

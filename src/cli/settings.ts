@@ -2,7 +2,7 @@
  * Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes.
  *
  * The settings are the address of the server, the token or etcd user, and the group. `contextOf` resolves them for a
- * command. `check-options.ts` prints the warnings here, about variables that are empty or that only etcdctl reads.
+ * command. `check-options.ts` calls the checks here, for variables that are empty or that only etcdctl reads.
  */
 
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
@@ -66,28 +66,30 @@ export function resolveSettings(
 }
 
 /**
- * Returns a warning for each empty variable, which names the setting that is used instead. A script with
- * `RAFT_GROUP=$UNSET` would otherwise work on the wrong group without notice.
+ * Throws if a variable is empty, and another setting would take its place. A script with `RAFT_GROUP=$UNSET` would
+ * otherwise work on the wrong group.
  *
  * @param unset the options that the command uses, and that were not given
  */
-export function emptyVariableWarnings(
+export function refuseEmptyVariables(
   unset: readonly string[],
   { endpoints, ...flags }: Partial<Settings> & { readonly endpoints?: string },
   environment: Environment = process.env,
   stored?: StoredSettings,
-): string[] {
-  const empty = Object.entries(variables).filter(([flag, name]) => {
-    return unset.includes(flag) && environment[name]?.trim() === "";
-  });
-  if (empty.length === 0) return [];
-  const named = { ...(endpoints !== undefined && { url: endpoints }), ...flags };
-  const { url, group = "default", token, user } = resolveSettings(named, environment, stored);
-  const hasLogin = flags.user === undefined && (token ?? user) !== undefined;
-  const replacements = { RAFT_URL: url, RAFT_GROUP: `the group ${group}`, RAFT_TOKEN: hasLogin && "the stored login" };
-  return empty.flatMap(([, name]) => {
-    return replacements[name] === false ? [] : [`${name} is empty, so ${replacements[name]} is used.`];
-  });
+): void {
+  for (const [flag, name] of Object.entries(variables)) {
+    if (!unset.includes(flag) || environment[name]?.trim() !== "") continue;
+    if (name === "RAFT_TOKEN") {
+      const { token, user } = resolveSettings(
+        { ...(endpoints !== undefined && { url: endpoints }), ...flags },
+        environment,
+        stored,
+      );
+      // Without a stored login, no token is sent, as the variable says.
+      if (flags.user !== undefined || (token ?? user) === undefined) continue;
+    }
+    throw new CliError(`${name} is empty.`, exitCode.usage, `Give it a value, unset it, or add ${flag}.`);
+  }
 }
 
 /** The flags that etcdctl also reads from variables. */

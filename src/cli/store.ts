@@ -74,8 +74,8 @@ export interface Candidacy {
   readonly value: Uint8Array;
   /** Ends the wait. */
   readonly signal: AbortSignal;
-  /** Called with a warning if the lock or leadership does not exclude all other clients. */
-  warn(message: string): void;
+  /** Whether it is enough to exclude the clients of etcd's API, if those of the HTTP API can't be excluded. */
+  readonly isEtcdOnly: boolean;
 }
 
 /** The lock or the leadership that a `Candidacy` has acquired. */

@@ -1,6 +1,6 @@
-/** `raftctl backup` replaces a file only with an export that matches its checksum, and warns of a mistaken name. */
+/** `raftctl backup` replaces a file only with an export that matches its checksum, and refuses a mistaken name. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -43,7 +43,7 @@ async function save(text: string, chunkBytes: number): Promise<{ readonly file: 
   serve(stream);
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const error: unknown = await createProgram()
-    .parseAsync(["backup", path, "--url", "http://localhost", "--token", "t"], { from: "user" })
+    .parseAsync(["backup", path, "--yes", "--url", "http://localhost", "--token", "t"], { from: "user" })
     .then(
       () => null,
       (error_: unknown) => error_,
@@ -63,8 +63,8 @@ test.each([
   expect(await save(text, 1000)).toMatchObject({ file: "earlier", error });
 });
 
-/** Runs `backup` in a folder that has a backup of the group shop in `shop.ndjson`. Returns its notes. */
-async function notesOf(name: string, ...options: string[]): Promise<string[]> {
+/** Runs `backup` in a folder that has a backup of the group shop in `shop.ndjson`. Returns its refusal. */
+async function refusalOf(name: string, ...options: string[]): Promise<string | null> {
   const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "raftctl-"))];
   onTestFinished(() => {
     process.chdir(before);
@@ -78,41 +78,33 @@ async function notesOf(name: string, ...options: string[]): Promise<string[]> {
   writeFileSync("part.ndjson", '{"export":{"format":1,"group":"default","prefix":"a/"}}\n');
   serve(whole);
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
-  const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
   const words = ["backup", name, "--url", "http://localhost", "--token", "t", ...options];
-  await createProgram().parseAsync(words, { from: "user" });
+  const run = (...more: string[]) => createProgram().parseAsync([...words, ...more], { from: "user" });
+  const refusal = await run().then(() => null, String);
+  expect(existsSync(name) && readFileSync(name, "utf8") === whole).toBe(refusal === null);
+  await run("--yes");
   expect(readFileSync(name, "utf8")).toBe(whole);
-  return note.mock.calls.map(([text]) => text);
+  return refusal;
 }
 
-test.each(["list", "now", "tenant-1"])("the word %s is a file, with a warning", async (word) => {
-  expect(await notesOf(word)).toEqual([expect.stringMatching(`group default .* file named ${word}.*--list`)]);
+test.each(["list", "now", "tenant-1"])("the word %s is a file only with --yes", async (word) => {
+  expect(await refusalOf(word)).toMatch(new RegExp(`group default .* file named ${word}.*--list`));
 });
 
-test("the backup of another group is replaced with a warning", async () => {
-  expect(await notesOf("shop.ndjson")).toEqual([expect.stringMatching(/backup of shop.*group default/)]);
+test("the backup of another group is replaced only with --yes", async () => {
+  expect(await refusalOf("shop.ndjson")).toMatch(/backup of shop.*group default/);
 });
 
-test.each(["./list", "shop.ndjson"])("the path %s gets no warning", async (path) => {
-  expect(await notesOf(path, "--group", "shop")).toEqual([]);
+test.each(["./list", "shop.ndjson"])("the path %s needs no flag", async (path) => {
+  expect(await refusalOf(path, "--group", "shop")).toBeNull();
 });
 
 test.each([
-  ["all.ndjson", "a/", 1],
-  ["part.ndjson", "b/", 1],
-  ["part.ndjson", "a/b", 1],
-  ["part.ndjson", "a/", 0],
-  ["part.ndjson", "a", 0],
-])("%s is replaced by a backup of %s with %i warnings", async (path, prefix, count) => {
-  expect(await notesOf(path, "--prefix", prefix)).toHaveLength(count);
-});
-
-test("export warns before it replaces a backup", async () => {
-  await notesOf("./other");
-  vi.stubGlobal("fetch", async () =>
-    Response.json({ error: { code: "forbidden", message: "Refused.", ambiguous: false } }, { status: 403 }),
-  );
-  const words = ["export", "all.ndjson", "--url", "http://localhost", "--token", "t"];
-  await expect(createProgram().parseAsync(words, { from: "user" })).rejects.toThrow("Refused.");
-  expect(vi.spyOn(Output.prototype, "note").mock.calls.join()).toContain("is a backup of default");
+  ["all.ndjson", "a/", true],
+  ["part.ndjson", "b/", true],
+  ["part.ndjson", "a/b", true],
+  ["part.ndjson", "a/", false],
+  ["part.ndjson", "a", false],
+])("replacing %s by a backup of %s is refused: %s", async (path, prefix, isRefused) => {
+  expect((await refusalOf(path, "--prefix", prefix)) !== null).toBe(isRefused);
 });

@@ -42,11 +42,25 @@ test.each(["csv", "json", "ndjson"])("an empty export as %s keeps a copy of each
   const copies = [`${path}.bak`, `${path}.2.bak`];
   for (const copy of copies) {
     writeFileSync(path, `for ${copy}`);
-    expect(await exportKeys([], path)).toContain(copy);
+    expect(await exportKeys([], path, "--yes")).toContain(copy);
     await exportKeys([], path);
   }
   for (const copy of copies) expect(readFileSync(copy, "utf8")).toBe(`for ${copy}`);
   expect(readdirSync(folder)).toHaveLength(3);
+});
+
+test.each([
+  [[], "public/a"],
+  [["--prefix", "_raft/"], "_raft/public%2Fmail/result"],
+])("an export with %j has only the key %s", async (words, exported) => {
+  const keys = ["_raft/public%2Fmail/result", "public/a"].filter((key) => key.startsWith(words[1] ?? ""));
+  const path = join(folder, "keys.ndjson");
+  await exportKeys(
+    keys.map((key) => ({ key, value: "1" })),
+    path,
+    ...words,
+  );
+  expect(JSON.parse(readFileSync(path, "utf8"))).toEqual({ key: exported, value: "1" });
 });
 
 test("an empty export with --allow-empty keeps no copy", async () => {

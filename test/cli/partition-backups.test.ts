@@ -1,6 +1,6 @@
 /** Backs up, restores and moves partitions and tenants with raftctl, as the manual does. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Interface } from "node:readline/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -78,7 +78,7 @@ afterEach(() => {
 test("a plan's name covers its partitions, and one rollback also empties a partition that was empty", async () => {
   await runBackups(server.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["orders"] } }));
   for (const name of ["a", "acme"]) await tenant(name).put(`${name}/order`, "bad");
-  await raftctl("--group orders restore --into orders --exact --yes");
+  await raftctl("--group orders restore --into orders --exact --yes --accept-loss");
   expect(await pairsOf("orders")).toEqual(saved);
   expect((await bucket.list({ prefix: "orders/" })).objects).toEqual([]);
 });
@@ -124,7 +124,7 @@ test("the file of one partition goes into the ordinary group with a warning, unl
   await tenant("acme").put("acme/order", "later");
   expect(await raftctl(`restore ${folder}/one.ndjson --into orders`)).toContain("add --partitions 2");
   expect([await server.pairs("orders"), await pairsOf("orders")]).toEqual([saved[0], [["acme/order=later"], []]]);
-  await raftctl(`restore ${folder}/one.ndjson --into orders --partitions 2`);
+  await raftctl(`restore ${folder}/one.ndjson --into orders --partitions 2 --yes`);
   expect(await pairsOf("orders")).toEqual(saved);
 });
 
@@ -132,7 +132,7 @@ test.each(["new", "more", "orders"])("a file of all partitions can go into the o
   await raftctl(`--group orders backup ${folder}/all.ndjson`);
   await raftctl("group put more --partitions 3");
   await raftctl("--group orders put acme/order own");
-  expect(await raftctl(`restore ${folder}/all.ndjson --into ${group}`)).toContain("ordinary group");
+  expect(await raftctl(`restore ${folder}/all.ndjson --into ${group} --yes`)).toContain("ordinary group");
   expect(await server.pairs(group)).toEqual(saved[0]);
 });
 
@@ -152,10 +152,10 @@ test("an ordinary group that has keys takes the file, and the partitions of its 
   await raftctl("group put orders");
   expect(await raftctl(backup)).toContain("1 key saved");
   for (const key of ["a", "b"]) await raftctl(`--group orders put ${key} 1`);
-  expect(await raftctl(backup)).toMatch(/2 keys saved.*all.ndjson.partitions, with 1 key/s);
+  expect(await raftctl(`${backup} --yes`)).toMatch(/2 keys saved.*all.ndjson.partitions, with 1 key/s);
   await raftctl(`restore ${folder}/all.ndjson.partitions --into copy --partitions 2`);
   expect(await pairsOf("copy")).toEqual(saved);
-  expect(await raftctl(`${backup} --prefix b`)).toContain("partitions was not replaced");
+  expect(await raftctl(`${backup} --prefix b --yes`)).toContain("partitions was not replaced");
   expect(await raftctl(`${backup} --revision 2`)).toContain("not in this backup");
   expect(await raftctl(`${backup} --partitions 2`)).toContain("1 key saved");
   expect(await raftctl(`${backup} --partitions 3`, 2)).toContain("is 2, not 3");
@@ -219,9 +219,9 @@ test("--tenant writes nothing while the partitions of the target can't be listed
   expect(await server.pairs("more")).toEqual([]);
 });
 
-test("a restore of a file warns that renamed keys stay in their partitions", async () => {
+test("a restore of a file asks before renamed keys stay in their partitions", async () => {
   await raftctl(`--group orders backup ${folder}/acme.ndjson --prefix acme/`);
-  expect(await raftctl(`restore ${folder}/acme.ndjson --into orders --prefix a/`)).toContain("--into-tenant");
+  expect(await raftctl(`restore ${folder}/acme.ndjson --into orders --prefix a/`, 2)).toContain("--into-tenant");
 });
 
 test("Ctrl-C during the restore of several partitions says once how to resume", async () => {
@@ -320,9 +320,11 @@ describe("the move of a tenant", () => {
     ["put acme/order milk", true],
     ["del acme/order", true],
     ["put other/order milk", false],
-  ])("after %s in the source warns that the backup is behind: %s", async (change, warns) => {
+  ])("after %s in the source is refused because the backup is behind: %s", async (change, warns) => {
     await raftctl(`--group orders._p2.0 ${change}`);
-    expect((await raftctl(move)).includes("`raftctl --group orders._p2.0 backup`")).toBe(warns);
+    expect((await raftctl(move, warns ? exitCode.usage : 0)).includes("`raftctl --group orders._p2.0 backup`")).toBe(
+      warns,
+    );
   });
 
   test("warns if a repetition overwrites other content, and names the way back", async () => {
@@ -331,8 +333,9 @@ describe("the move of a tenant", () => {
     await raftctl("--group v2 backup");
     await raftctl("--group v2 put acme/order newer");
     expect(await raftctl(`${move} --keep-existing`)).not.toContain("overwritten");
-    const [, undo] = /overwritten 1 key .*`raftctl (.*) PREFIX`.*--keep-existing/.exec(await raftctl(move)) ?? [];
-    await raftctl(`${undo} acme/`);
+    const [, undo] =
+      /overwritten 1 key .*`raftctl (.*) PREFIX`.*--keep-existing/.exec(await raftctl(`${move} --yes`)) ?? [];
+    await raftctl(`${undo} acme/ --yes`);
     expect(await server.pairs("v2")).toEqual(["acme/order=newer"]);
   });
 
@@ -346,9 +349,11 @@ describe("the move of a tenant", () => {
 });
 
 test.each([
-  "--group shop restore --into shop --only cart/",
-  "--group shop restore --into shop --exact",
-  "restore --all-groups",
+  "--group shop restore --into shop --exact --revision 2",
+  "--group shop restore --into copy",
+  "--group shop restore FOLDER/shop.ndjson",
+  "restore --all-groups --accept-loss",
+  "backup FOLDER/rows.json",
   "restore FOLDER/shop.ndjson",
   "restore FOLDER/acme.ndjson --into orders --prefix other/",
   "backup FOLDER/shop.ndjson",
@@ -360,7 +365,7 @@ test.each([
   "--group shop del a z",
   "group delete shop",
   "group delete orders --partitions 2",
-])("at a terminal, `%s` asks a question, which --yes answers", async (command) => {
+])("`%s` asks at a terminal, is refused in a script, and runs with --yes", async (command) => {
   await raftctl("put key value");
   await raftctl("group put shop");
   await raftctl("--group shop put cart/ada tea");
@@ -369,7 +374,16 @@ test.each([
   await raftctl(`--group orders backup ${folder}/acme.ndjson --prefix acme/`);
   await raftctl("--group shop put cart/ada coffee");
   writeFileSync(`${folder}/rows.json`, '[{"key":"a","value":null}]');
-  const [line, question] = [command.replace("FOLDER", folder), refuseAtTerminal()];
+  const line = command.replace("FOLDER", folder);
+  const state = async (): Promise<unknown> => [
+    await Promise.all(["default", "shop"].map((group) => server.pairs(group))),
+    await pairsOf("orders"),
+    readdirSync(folder).map((name) => readFileSync(`${folder}/${name}`, "utf8")),
+  ];
+  const before = await state();
+  expect(await raftctl(line, exitCode.usage)).toMatch(/Add --(?:yes|range) to confirm|null/);
+  expect(await state()).toEqual(before);
+  const question = refuseAtTerminal();
   await raftctl(line, command.includes("import") ? exitCode.usage : exitCode.refused);
   expect(question).toHaveBeenCalledOnce();
   expect(await raftctl(`${line} --yes`)).not.toContain("does not use --yes");
@@ -501,7 +515,7 @@ describe("a tenant's results of once, limits and receipts", () => {
     await raftctl("--group all put acme/_raft/z%2Fpay/once stale");
     const file = source === "file" ? ` ${folder}/all.ndjson` : "";
     await raftctl(`backup${file}`);
-    const restore = `--group default restore${file || " --exact --yes"} --into all --prefix acme/`;
+    const restore = `restore${file || " --group default --exact"} --yes --into all --prefix acme/`;
     for (const _ of [1, 2]) expect(await raftctl(restore)).toContain("verified");
     expect(await act(connect({ url, group: "all" }), "acme/z", "again")).toEqual(["first", "first", false]);
     expect(await server.pairs("all")).toContain("acme/_raft/m=plain");
@@ -510,7 +524,7 @@ describe("a tenant's results of once, limits and receipts", () => {
   test("are rolled back with it, except for once, even if its work was running at the backup", async () => {
     await tenant("acme").once("acme/pay", {}, () => raftctl("--group orders backup").then(() => "first"));
     await act(tenant("acme"), "acme", "first");
-    await raftctl("--group orders restore --into orders --only acme/ --exact --yes");
+    await raftctl("--group orders restore --into orders --only acme/ --exact --yes --accept-loss");
     expect(await act(tenant("acme"), "acme", "again")).toEqual(["first", "again", true]);
   });
 });

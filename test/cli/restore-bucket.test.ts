@@ -9,13 +9,13 @@ test("the warning of the server is printed in the words of raftctl", async () =>
     vi.unstubAllGlobals();
     vi.restoreAllMocks();
   });
-  const warning = "former=true selects it without this warning.";
+  const warning = "Backups of a deleted group need former=true.";
   const result = { from: "shop", created: 1, replaced: 0, skipped: 0, expired: 0, warning };
   const headers = { "content-type": "text/event-stream" };
   vi.stubGlobal("fetch", async () => new Response(`event: restored\ndata: ${JSON.stringify(result)}\n\n`, { headers }));
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
-  const words = "restore --group shop --into shop --url http://localhost --token t".split(" ");
+  const words = "restore --group shop --into shop --yes --url http://localhost --token t".split(" ");
   await createProgram().parseAsync(words, { from: "user" });
-  expect(note).toHaveBeenCalledWith("--former selects it without this warning.", "yellow");
+  expect(note).toHaveBeenCalledWith("Backups of a deleted group need --former.", "yellow");
 });

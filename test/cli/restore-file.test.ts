@@ -28,7 +28,7 @@ async function restore(
   let [writes, said] = [0, ""];
   vi.stubGlobal("fetch", async (url: string, { body, method = "GET" }: RequestInit) => {
     const bytes = await new Response(body).arrayBuffer();
-    writes += Number(method !== "GET" && !url.includes("dry_run"));
+    writes += Number(method !== "GET" && !/dry_run|compare/.test(url));
     if (worker !== undefined) return await worker.send(method, url, method === "GET" ? {} : { body: bytes });
     return Response.json({ created: 0, replaced: 1, skipped: 0, expired: 0 });
   });
@@ -44,13 +44,12 @@ test("a backup of the system group needs the name of its target", async () => {
   expect(await restore(gzipSync(backupOf("_system")))).toEqual([0, expect.stringContaining("backup of _system")]);
 });
 
-test("a script gets a warning for the backup of another group", async () => {
-  expect(await restore(backupOf("shop"))).toEqual([1, expect.stringContaining("--into shop")]);
+test("a script must name the target for the backup of another group", async () => {
+  expect(await restore(backupOf("shop"))).toEqual([0, expect.stringContaining("--into shop")]);
 });
 
 test.each([
   [backupOf("default"), []],
-  [backupOf("_system"), ["--into", "check"]],
   [backupOf("shop"), ["--group", "default"]],
   ['{"key":"a","value":"1"}', []],
 ])("%j with %j is restored without a warning", async (file, options) => {

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import {
-  emptyVariableWarnings,
   normalizeUrl,
   readSettings,
+  refuseEmptyVariables,
   resolveSettings,
   writeSettings,
 } from "../../src/cli/settings.ts";
@@ -22,16 +22,20 @@ test("a flag is stronger than a variable, and a variable stronger than the file"
   expect(resolveSettings({ token: "flag" }, environment, stored)).toMatchObject({ token: "flag" });
 });
 
-test("the user is told what replaces an empty variable", () => {
-  const all = ["--url", "--group", "--token"];
-  const empty = { RAFT_URL: "", RAFT_GROUP: " ", RAFT_TOKEN: "" };
-  expect(emptyVariableWarnings(all, {}, empty, stored)).toEqual([
-    "RAFT_URL is empty, so https://a.example is used.",
-    "RAFT_GROUP is empty, so the group shop is used.",
-    "RAFT_TOKEN is empty, so the stored login is used.",
-  ]);
-  expect(emptyVariableWarnings(["--token"], {}, empty, { servers: {} })).toEqual([]);
-  expect(emptyVariableWarnings(all, {}, {}, stored)).toEqual([]);
+test.each([
+  ["RAFT_URL", "--url"],
+  ["RAFT_GROUP", "--group"],
+  ["RAFT_TOKEN", "--token"],
+])("an empty %s is refused, unless %s is given", (name, flag) => {
+  for (const value of ["", " "]) {
+    expect(() => refuseEmptyVariables([flag], {}, { [name]: value }, stored)).toThrow(`${name} is empty.`);
+    expect(() => refuseEmptyVariables([], {}, { [name]: value }, stored)).not.toThrow();
+  }
+  expect(() => refuseEmptyVariables([flag], {}, {}, stored)).not.toThrow();
+});
+
+test("an empty RAFT_TOKEN means no token if no login would replace it", () => {
+  expect(() => refuseEmptyVariables(["--token"], {}, { RAFT_TOKEN: "" }, { servers: {} })).not.toThrow();
 });
 
 test("a group that a URL would resolve is refused", () => {

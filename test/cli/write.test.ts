@@ -44,17 +44,14 @@ test("take reads a value that no write can return, and deletes only the revision
   expect([sent[2], sent[5]]).toMatchObject([7, 8].map((to) => ({ if: [{ target: "mod_revision", to }] })));
 });
 
-test("del says that a range which ends with a zero byte has no end", async () => {
-  const { printed } = await run("del --hex 61 00", deleted);
-  expect(printed[0]).toContain("all keys from 61 on.");
-});
-
 test.each([
-  ["--yes", true],
-  ["--range", false],
-])("del %s with two keys warns of the range: %s", async (flag, warns) => {
-  const { printed } = await run(`del ${flag} a b`, deleted);
-  expect(printed.join().includes("but not including, b. Deleting them now")).toBe(warns);
+  ["del a b", /from a up to, but not including, b: 3 keys.*--range/],
+  ["del --hex 61 00", /all keys from 61 on: 3 keys.*--range/],
+])("a script's %s is refused", async (line, refused) => {
+  const counted = { succeeded: true, revision: 9, results: [{ get: { items: [], count: 3, more: false } }] };
+  await expect(run(line, counted, deleted)).rejects.toThrow(refused);
+  for (const flag of ["--yes", "--range"])
+    expect((await run(`${line} ${flag}`, deleted)).printed).toEqual(["1 key deleted"]);
 });
 
 test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single key", async (name) => {
@@ -64,16 +61,6 @@ test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single
   );
   expect(error).toBeInstanceOf(PartlyDone);
   expect(error).toMatchObject({ message: "invalid_key: Refused. Keys done so far: 250.", hint: "" });
-});
-
-test.each([
-  ["--group _system cp --prefix --revision 3 tokens/ tokens/", true],
-  ["--group _system revert tokens/a 3", true],
-  ["--group shop cp --prefix --revision 3 tokens/ tokens/", false],
-])("%s warns of revoked tokens: %s", async (line, warns) => {
-  // A command that fails may have written a part of the keys.
-  await expect(run(line, refusal("forbidden"))).rejects.toThrow("Refused.");
-  expect(vi.spyOn(Output.prototype, "note").mock.calls.join().includes("revoked")).toBe(warns);
 });
 
 test("a deletion names its group only at a terminal", async ({ onTestFinished }) => {

@@ -18,7 +18,6 @@ import { parsePartition } from "../../client/base/partition-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";
-import { canAsk, confirm } from "../input.ts";
 import { formatBytes } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -52,9 +51,12 @@ export interface RestoreFlags {
   readonly leaseTtl?: number;
   readonly skipLarge?: boolean;
   readonly acceptLoss?: boolean;
+  readonly reviveTokens?: boolean;
   readonly format?: ImportOptions["format"];
   readonly dryRun?: boolean;
   readonly continue?: string;
+  /** Not an option: marks the dry run with which raftctl checks the parts of a file before it writes them. */
+  readonly precedesWrite?: boolean;
 }
 
 interface Selection {
@@ -219,18 +221,21 @@ export async function backupAt(path: string): Promise<Scope | undefined> {
   return await scopeOfFile(path).catch(() => undefined);
 }
 
-/** Asks at a terminal. Without one, or with `--yes`, it only warns. */
-export async function askOrWarn(message: string, output: Context["output"], yes: boolean | undefined): Promise<void> {
-  if (yes !== true && canAsk()) await confirm(message, yes);
-  else output.note(message, "yellow");
-}
-
 /** Returns the options that a restore from a file shares with one from the bucket. */
-export function importOptionsOf({ prefix, keepExisting, leaseTtl }: RestoreFlags): ImportOptions {
+export function importOptionsOf({
+  prefix,
+  keepExisting,
+  leaseTtl,
+  acceptLoss,
+  reviveTokens,
+}: RestoreFlags): ImportOptions {
+  const ttl = leaseTtl === undefined ? undefined : `${leaseTtl}ms`;
   return {
     ...(prefix !== undefined && { prefix }),
     if_absent: keepExisting,
-    lease_ttl: leaseTtl === undefined ? undefined : `${leaseTtl}ms`,
+    lease_ttl: ttl,
+    accept_loss: acceptLoss,
+    revive_tokens: reviveTokens,
   };
 }
 

@@ -13,9 +13,10 @@ import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
+import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { askOrWarn, backupAt, type BackupFlags, keysOf, save, warnOfReceipts } from "./backup-file.ts";
+import { backupAt, type BackupFlags, keysOf, save, warnOfReceipts } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
 import { inGroupsAndObjects, savingObjects } from "./each-object.ts";
 import { addPartitionsFlag, partitionsOf, refuseRevision, selectGroups } from "./named-groups.ts";
@@ -162,33 +163,30 @@ async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean
 }
 
 /**
- * Asks before the file replaces a backup of another group or of keys that the new one lacks, as when `--group` was
+ * Asks before the backup replaces anything but an earlier backup of the same keys, as when `--group` was
  * forgotten. It also asks about a bare word, as in `raftctl backup list`, which may be meant as a subcommand or a
- * group. Scripts get only a warning.
+ * group.
  */
 async function checkFileName(
   path: string,
   { prefix = "", yes }: BackupFlags,
-  { connection, output }: Context,
+  { connection }: Context,
   [first]: readonly Context[],
 ): Promise<void> {
   if (isStream(path)) return;
   const saved = await backupAt(path);
   if (saved !== undefined && saved.group !== (first?.connection.group ?? "default")) {
-    await askOrWarn(
-      `${path} is a backup of ${saved.group}. This replaces it with one of ${connection.name}.`,
-      output,
-      yes,
-    );
+    await confirm(`${path} is a backup of ${saved.group}. This replaces it with one of ${connection.name}.`, yes);
   } else if (saved !== undefined && !saved.prefix.startsWith(prefix)) {
-    await askOrWarn(
+    await confirm(
       `${path} is a backup of ${keysOf(saved.prefix)}. This replaces it with one of ${keysOf(prefix)}.`,
-      output,
       yes,
     );
+  } else if (saved === undefined && (statOf(path)?.size ?? 0) > 0) {
+    await confirm(`${path} is not a backup. This replaces it with one of ${connection.name}.`, yes);
   } else if (/^[\w-]+$/.test(path)) {
     const advice = `--list prints the backups, --group selects a group, and ./${path} confirms the file.`;
-    await askOrWarn(`This saves ${connection.name} to a file named ${path}. ${advice}`, output, yes);
+    await confirm(`This saves ${connection.name} to a file named ${path}. ${advice}`, yes);
   }
 }
 

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { type CopyResult, RaftError } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
-import { contextOf, parseCount, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
+import { contextOf, parseCount, reportChange, show, untilInterrupted } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { plural } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -47,7 +47,6 @@ async function copyKeys(command: Command, verb: Verb, names: [string, string], f
   const { connection, notation } = context;
   const [from, to] = [toKey(names[0], notation), toKey(names[1], notation)];
   const { prefix = false, revision, overwrite = false, keepExisting = false } = flags;
-  if (revision !== undefined) warnOfOldTokens(context);
   const progress = new Progress(forms[verb].doing);
   const signal = untilInterrupted();
   const options = {

@@ -1,9 +1,9 @@
 /**
  * `export`: writes keys to a file.
  *
- * Unlike a backup, the file is meant for other programs and for `import`, and has no revisions or checksum. By default
- * it includes the private keys that belong to the prefix. Those are keys below `_raft/`, in which the store keeps the
- * results of `once`, the receipts of transactions and the counts of rate limits.
+ * Unlike a backup, the file is meant for other programs and for `import`, and has no revisions or checksum. It leaves
+ * out the private keys below `_raft/` unless they are asked for. They hold the results of an application's calls, which
+ * must not end up in a file that is published.
  */
 
 import { type Command, Option } from "commander";
@@ -15,10 +15,11 @@ import { isStandard, keepCopy, mayHaveKeys, writePath } from "../files/paths.ts"
 import { type Format, formatOf } from "../files/read-file.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
+import { confirm } from "../input.ts";
 import type { Copy, Store } from "../store.ts";
 import { plural } from "../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
-import { askOrWarn, backupAt, warnOfReceipts } from "./backup-file.ts";
+import { backupAt, warnOfReceipts } from "./backup-file.ts";
 import { addPartitionsFlag, sourcesOf } from "./named-groups.ts";
 
 interface ExportFlags {
@@ -26,6 +27,7 @@ interface ExportFlags {
   readonly prefix: string;
   readonly revision?: number;
   readonly allowEmpty?: boolean;
+  readonly withPrivate?: boolean;
   readonly skipPrivate?: boolean;
   readonly yes?: boolean;
 }
@@ -42,11 +44,12 @@ export function addExportCommand(program: Command): void {
         "ndjson",
       ]),
     )
-    .option("--prefix <text>", "only keys with this prefix, and their private keys", "")
+    .option("--prefix <text>", "only keys with this prefix", "")
     .option(
-      "--skip-private",
-      "leave out private keys: results of once, receipts of transactions, and counts of rate limits",
+      "--with-private",
+      "include private keys: results of once, receipts of transactions, and counts of rate limits",
     )
+    .option("--skip-private", "leave them out without a note")
     .option("--revision <number>", "the state at this revision", parseCount)
     .option("-y, --yes", "with a file: do not ask")
     .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy");
@@ -70,15 +73,15 @@ async function exportTo(
   const { prefix, revision } = flags;
   const saved = await backupAt(path);
   if (saved !== undefined) {
-    await askOrWarn(
+    await confirm(
       `${path} is a backup of ${saved.group}. This replaces it with an export of ${connection.name}.`,
-      output,
       flags.yes,
     );
   }
   let keys = 0;
   let unknown = 0;
-  let privateKeys = 0;
+  let leftOut = 0;
+  const hasPrivate = flags.skipPrivate !== true && (flags.withPrivate === true || isPrivate(toBytes(prefix)));
   // Whether the export has a key that begins with the prefix. If it has none, the user is asked before a file with keys
   // is replaced. The prefix's private keys do not count, because they remain after the prefix's own keys are deleted.
   let hasOwnKeys = false;
@@ -99,9 +102,9 @@ async function exportTo(
   async function* chunks(): AsyncGenerator<string, void> {
     yield writer.start;
     for await (const copy of copies()) {
-      if (isPrivate(copy.keyBytes)) {
-        if (flags.skipPrivate === true) continue;
-        privateKeys += 1;
+      if (!hasPrivate && isPrivate(copy.keyBytes)) {
+        leftOut += 1;
+        continue;
       }
       if (copy.isRounded === true) {
         const message = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
@@ -115,7 +118,7 @@ async function exportTo(
     }
     const isEmpty = (content: Buffer): boolean => content.toString() === writer.start + writer.end;
     if (!hasOwnKeys && flags.allowEmpty !== true && mayHaveKeys(path, isEmpty)) {
-      await askOrWarn(`This empties ${path}, because ${connection.name} has no such keys.`, output, flags.yes);
+      await confirm(`This empties ${path}, because ${connection.name} has no such keys.`, flags.yes);
       output.note(`Its earlier content is kept in ${await keepCopy(path)}.`, "yellow");
     }
     yield writer.end;
@@ -123,15 +126,13 @@ async function exportTo(
   await writePath(path, chunks()).finally(() => progress.end());
   const [first] = sources;
   // etcd has neither groups nor receipts.
-  if (prefix !== "" && first?.connection.group !== undefined && flags.skipPrivate !== true) {
+  if (prefix !== "" && first?.connection.group !== undefined && hasPrivate) {
     await warnOfReceipts(first, "export");
   }
-  if (privateKeys > 0) {
-    const content = "Private keys hold results of once and of transactions, and the names of rate limits.";
-    output.note(
-      `The export includes ${plural(privateKeys, "private key")}. ${content} --skip-private leaves them out.`,
-      "yellow",
-    );
+  if (leftOut > 0 && flags.skipPrivate !== true) {
+    const advice =
+      "To move an application, add --with-private, or its calls of once and its transactions can run again.";
+    output.note(`The export leaves out ${plural(leftOut, "private key")}. ${advice}`, "yellow");
   }
   if (unknown > 0) {
     output.note(`${plural(unknown, "key")} without ttl_ms had a lease whose TTL is no longer known.`, "yellow");

@@ -18,6 +18,7 @@ interface HoldFlags {
   readonly wait?: number;
   readonly conflictExitCode?: number;
   readonly leaveBackground?: boolean;
+  readonly etcdOnly?: boolean;
 }
 
 export function addLockCommands(program: Command): void {
@@ -31,7 +32,7 @@ export function addLockCommands(program: Command): void {
       const context = contextOf(lock);
       // A script causes this with an unset variable, as in `lock job -- $UNSET`.
       if (words.length === 0 && process.argv.at(-1) === "--") {
-        context.output.note("No command follows --, so the lock is held until Ctrl-C.", "yellow");
+        throw new CliError("No command follows --.", exitCode.usage, "To hold the lock until Ctrl-C, omit the --.");
       }
       await hold("lock", name, process.env["USER"] ?? "", words, flags, context);
     });
@@ -73,7 +74,8 @@ function addHoldOptions(command: Command): void {
       new Option("--wait <duration>", "how long to wait for others; 0: not at all (default: no limit)").argParser(
         parseDuration,
       ),
-    );
+    )
+    .option("--etcd-only", "with --etcd or a user: go on if only clients of etcd's API can be excluded");
 }
 
 async function hold(
@@ -81,7 +83,7 @@ async function hold(
   name: string,
   value: string,
   words: readonly string[],
-  { ttl, wait = Infinity, conflictExitCode, leaveBackground = false }: HoldFlags,
+  { ttl, wait = Infinity, conflictExitCode, leaveBackground = false, etcdOnly: isEtcdOnly = false }: HoldFlags,
   context: Context,
 ): Promise<void> {
   const interrupted = untilInterrupted();
@@ -90,8 +92,15 @@ async function hold(
   const waiting = new AbortController();
   const stopWaiting = (): void => waiting.abort();
   interrupted.addEventListener("abort", stopWaiting);
-  const warn = (message: string): void => context.output.note(message, "yellow");
-  const options = { kind, name, ttlMs: ttl, waitMs: wait, value: Buffer.from(value), signal: waiting.signal, warn };
+  const options = {
+    kind,
+    name,
+    ttlMs: ttl,
+    waitMs: wait,
+    value: Buffer.from(value),
+    signal: waiting.signal,
+    isEtcdOnly,
+  };
   const endWait = startElapsed(`waiting for ${name}`);
   const body = async (ownership: Ownership): Promise<void> => {
     endWait();

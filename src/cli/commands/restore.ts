@@ -2,7 +2,7 @@
  * `restore`: writes a file or a state from the bucket to a group, to its partitions, or to all groups.
  *
  * The server writes the keys. This file decides from the command line which groups are the source and the target, and
- * asks or warns where the user may have meant others, because a restore overwrites data. The source is a file
+ * asks where the user may have meant others, because a restore overwrites data. The source is a file
  * (`../restore/file-restore.ts`), or else the backup of `--group` in the server's R2 bucket.
  *
  * A store can be spread over partitions, groups with names such as `shop._p4.0`, and an ordinary group `shop` can exist
@@ -20,14 +20,14 @@ import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { withFile } from "../files/paths.ts";
-import { canAsk, confirm, receivesInput } from "../input.ts";
+import { confirm, receivesInput } from "../input.ts";
 import { Attempts } from "../restore/attempts.ts";
-import { restoreFromFile } from "../restore/file-restore.ts";
+import { confirmOverwriting, restoreFromFile } from "../restore/file-restore.ts";
 import { type WithPart, withParts } from "../restore/partition-file.ts";
 import { lossesOf, reportRestore } from "../restore/report.ts";
 import { plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { askOrWarn, importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
+import { importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
 import { inGroupsAndObjects, restoringObjects } from "./each-object.ts";
 import {
@@ -96,7 +96,8 @@ export function addRestoreCommand(program: Command): void {
         "etcd",
       ]),
     )
-    .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
+    .option("--accept-loss", "restore a damaged dump, or replace values that cannot be backed up first")
+    .option("--revive-tokens", "in _system: also restore tokens and users that were revoked or changed since")
     .option("--skip-large", "leave out the keys whose values are too large, and name them")
     .option("--continue <id>", "resume an interrupted restore")
     .option("--abandon", "give up the unfinished restores into the group, and keep its keys as they are")
@@ -139,8 +140,8 @@ function resumeHint(id: string, { dryRun }: RestoreFlags): string {
 async function restoreAllGroups(command: Command, id: string, flags: RestoreFlags): Promise<void> {
   const { url } = contextOf(command).connection.settings;
   if (flags.dryRun !== true) {
-    const subject = `the keys of all groups at ${url}, its tokens, and the objects of its planned classes`;
-    await confirm(`This replaces ${subject} by their backups.`, flags.yes);
+    const subject = `the keys of all groups at ${url}, and the objects of its planned classes,`;
+    await confirm(`This replaces ${subject} by their backups, and restores its tokens.`, flags.yes);
   }
   let isMove = false;
   const restoreOne = async (context: Context): Promise<void> => {
@@ -356,7 +357,7 @@ async function restoreFile(command: Command, file: string, id: string, flags: Re
   if (!namesSource(command)) {
     if (flags.into === undefined) await checkUnnamedTarget(file, flags, target);
   } else if (contextOf(command).connection.group !== connection.group) {
-    output.note(`--group is ignored: the file goes into ${connection.group}.`, "yellow");
+    throw new CliError("For a file, --group and --into both name the target.", exitCode.usage, "Omit one of them.");
   }
   const asOneGroup = async (): Promise<void> => {
     if (flags.partitions !== undefined) {
@@ -376,11 +377,9 @@ async function restoreFile(command: Command, file: string, id: string, flags: Re
   await withParts(file, async (parts) => {
     const targets = await targetsOfParts(target, saved, parts.size, flags);
     if (targets !== null && prefix !== "" && (flags.prefix ?? prefix) !== prefix) {
-      await askOrWarn(
-        `The renamed keys stay in their partitions, where another tenant may not find them. ${renameHint}`,
-        output,
-        flags.yes,
-      );
+      const question = `The renamed keys stay in their partitions, where another tenant may not find them. ${renameHint}`;
+      if (flags.dryRun === true) output.note(question, "yellow");
+      else await confirm(question, flags.yes);
     }
     await (targets === null ? asOneGroup() : restoreParts(command, id, flags, parts, targets));
   });
@@ -428,14 +427,22 @@ async function restoreParts(
   targets: readonly string[],
 ): Promise<void> {
   const { dryRun: isPreview = false } = flags;
+  let overwritten = 0;
   for (const dryRun of isPreview ? [true] : [true, false]) {
+    if (!dryRun) await confirmOverwriting(overwritten, flags, contextOf(command, flags.into));
     await forEachPartition(
       command,
       targets,
       { writes: !dryRun, hint: resumeHint(id, { dryRun }) },
       async (context, index) => {
-        const own = { ...flags, into: targets[index], dryRun };
+        const own = {
+          ...flags,
+          into: targets[index],
+          dryRun,
+          ...(dryRun ? { precedesWrite: !isPreview } : { yes: true }),
+        };
         const result = await parts.get(index)?.((part) => restoreFromFile(part, id, own, context));
+        overwritten += result?.overwritten ?? 0;
         if (result !== undefined && dryRun === isPreview) await reportRestore(result, flags, context, true);
       },
     );
@@ -471,7 +478,7 @@ function checkUnnamedSource({ connection: { group }, output }: Context, target: 
 
 /**
  * Asks if the file is the backup of another group than the default target, because the user may expect a backup to
- * return to its own group. Scripts rely on the default, so they get only a warning.
+ * return to its own group.
  */
 async function checkUnnamedTarget(
   path: string,
@@ -483,9 +490,8 @@ async function checkUnnamedTarget(
   const message = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
   const advice = `Name the target: --into ${storeOf(saved)} or --into ${connection.group}.`;
   if (saved === "_system") throw new CliError(message, exitCode.usage, advice);
-  const isAsked = canAsk() && dryRun !== true && yes !== true;
-  if (isAsked) await confirm(`${message} Its keys may replace those of that group.`, yes);
-  else output.note(`${message} ${advice}`, "yellow");
+  if (dryRun === true) output.note(`${message} ${advice}`, "yellow");
+  else await confirm(`${message} ${advice}`, yes);
 }
 
 /**
@@ -516,23 +522,26 @@ async function confirmExact(
   await confirm(message, yes);
 }
 
-/** At a terminal, asks before a restore whose dry run has warnings. Without one, or with `--yes`, they come with the result. */
+/** Asks before a restore whose dry run has warnings. With `--yes`, they come with the result. */
 async function confirmPreview(
   flags: RestoreFlags,
   target: Context,
   restore: (flags: RestoreFlags) => Promise<ImportResult>,
 ): Promise<void> {
-  if (flags.yes === true || !canAsk()) return;
-  if (flags.exact === true || flags.dryRun === true || flags.continue !== undefined) return;
+  if (flags.yes === true || flags.exact === true || flags.dryRun === true || flags.continue !== undefined) return;
   const preview = await restore({ ...flags, dryRun: true }).catch((error: unknown) => {
     // The restore itself reports it.
     if (error instanceof RaftError) return null;
     throw error;
   });
   if (preview === null) return;
-  const warnings = lossesOf(preview, true, target);
+  // The server itself refuses to overwrite a group with its own newest backup.
+  const isOwnNewest =
+    preview.from === target.connection.group && flags.former !== true && (flags.time ?? flags.revision) === undefined;
+  const isDecided = isOwnNewest || flags.acceptLoss === true;
+  const warnings = lossesOf(isDecided ? { ...preview, overwritten: 0 } : preview, true, target);
   if (preview.warning !== undefined && hasKeys(preview)) warnings.unshift(inOwnWords(preview.warning));
-  if (warnings.length > 0) await confirm(`${warnings.join("\n")}\nRestore anyway?`, flags.yes);
+  if (warnings.length > 0) await confirm(warnings.join(" "), flags.yes);
 }
 
 function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output }: Context): Promise<ImportResult> {

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { Entry } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
-import { contextOf, parseCount, reportChange, warnOfOldTokens } from "../context.ts";
+import { contextOf, parseCount, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { Store, Warn } from "../store.ts";
 
@@ -17,7 +17,6 @@ export function addRevertCommand(program: Command): void {
       const context = contextOf(revert);
       const { connection, output, notation } = context;
       const key = toKey(name, notation);
-      warnOfOldTokens(context);
       await connection.run(async (store) => {
         const written = await revertKey(store, key, revision, (message) => output.note(message, "yellow"));
         await reportChange(

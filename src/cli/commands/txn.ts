@@ -2,7 +2,7 @@
  * `txn`: changes several keys at once, if conditions hold.
  *
  * The transaction comes from standard input. It is either the three parts of `etcdctl txn`, which `../txn-text.ts`
- * parses, or JSON for the HTTP API, which is passed on as it is. In both forms the command asks or warns before a
+ * parses, or JSON for the HTTP API, which is passed on as it is. In both forms the command asks before a
  * transaction that can delete all keys.
  */
 
@@ -17,7 +17,6 @@ import { plural } from "../../support/format.ts";
 import { parseCompare, parseRequest, parseTxn, type Request, type TxnLines } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { printEntry, printListedValue } from "./print-entry.ts";
-import { askOrWarn } from "./backup-file.ts";
 
 interface TxnFlags {
   readonly interactive?: boolean;
@@ -31,7 +30,7 @@ export function addTxnCommand(program: Command): void {
     .description("read and change several keys at one revision, if conditions hold")
     .option("-i, --interactive", "ask for each part")
     .option("--fail", "exit with code 3 if a compare does not hold")
-    .option("--yes", "do not ask or warn before all keys or a range are deleted")
+    .option("--yes", "do not ask before all keys or a range are deleted")
     .action(async ({ interactive, fail, yes = false }: TxnFlags) => {
       const context = contextOf(txn);
       // `--interactive` asks for each part only at a terminal. A pipe delivers all parts at once.
@@ -59,9 +58,7 @@ async function runJson(
   if (etcd === true || user !== undefined || notation !== "text") {
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
-  if (!isConfirmed && deletesAllKeys(body)) {
-    await askOrWarn(`This transaction can delete all keys of ${connection.name}.`, output, isConfirmed);
-  }
+  if (deletesAllKeys(body)) await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
   const response = await connection.administer((admin) => admin.request("txn", { method: "POST", body }));
   const text = await response.text().catch((error: unknown) => {
     const message = `${connection.settings.url} did not send a complete response.`;
@@ -115,8 +112,8 @@ async function run({ compares, success, failure }: TxnLines, isConfirmed: boolea
   if (all.some(({ operation }) => "delete" in operation && mayBeAllKeys(operation.delete))) {
     await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
   }
-  if (!isConfirmed && all.some(({ isUnmarkedRange }) => isUnmarkedRange === true)) {
-    output.note("del with two keys deletes the range between them. --range on its line hides this warning.", "yellow");
+  if (all.some(({ isUnmarkedRange }) => isUnmarkedRange === true)) {
+    await confirm("del with two keys deletes the range between them. --range on its line confirms that.", isConfirmed);
   }
   const operationsOf = (requests: readonly Request[]) => requests.map(({ operation }) => operation);
   const txn = { if: compares, success: operationsOf(success), failure: operationsOf(failure) };

@@ -25,7 +25,7 @@ import {
 } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { hasRoundedNumber } from "../files/record.ts";
-import { canAsk, confirm, readPath } from "../input.ts";
+import { confirm, readPath } from "../input.ts";
 import { keepsDigits, parseWithDigits } from "../raft-json.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../../support/format.ts";
@@ -173,7 +173,7 @@ export function addWriteCommands(program: Command): void {
     .option("--prefix", "all keys that begin with KEY")
     .option("--from-key", "all keys from KEY on")
     .option("--all", "all keys")
-    .option("--range", "all keys from KEY up to END, without a question or a warning")
+    .option("--range", "all keys from KEY up to END, without a question")
     .option("--previous", "print the deleted keys with their values")
     .option("--yes", "do not ask before all keys or a range are deleted")
     .addOption(new Option("--prev-kv").implies({ previous: true }).hideHelp())
@@ -182,7 +182,7 @@ export function addWriteCommands(program: Command): void {
       const { connection, output, notation } = context;
       const span = spanOf(key, end, flags, notation);
       if (mayBeAllKeys(span)) await confirm(`This deletes all keys of ${connection.name}.`, flags.yes);
-      if (span.end !== undefined && flags.range !== true) await confirmRange(span, flags, context);
+      if (span.end !== undefined && flags.range !== true && flags.yes !== true) await confirmRange(span, context);
       await connection.run(async (store) => {
         const { previous = false } = flags;
         const deletion = store.txn({ success: [{ delete: { ...span, previous } }] });
@@ -245,24 +245,13 @@ function rescue(entry: Entry): string {
   }
 }
 
-/**
- * Asks before `del A B` deletes all keys from A up to B, because users of `rm` and Redis expect it to delete two keys.
- * Scripts rely on the range, so they get only a warning.
- */
-async function confirmRange(
-  span: Span,
-  { yes }: DeleteFlags,
-  { connection, output, notation }: Context,
-): Promise<void> {
+/** Asks before `del A B` deletes all keys from A up to B, because users of `rm` and Redis expect it to delete two keys. */
+async function confirmRange(span: Span, { connection, notation }: Context): Promise<void> {
   const [start, end] = [span.start, span.end].map((key) => show(key as Uint8Array, notation));
   const until = isZero(span.end) ? "on" : `up to, but not including, ${end}`;
   const meaning = `Two keys are a range: this deletes all keys from ${start} ${until}`;
-  if (yes === true || !canAsk()) {
-    output.note(`${meaning}. Deleting them now; --range hides this warning.`, "yellow");
-    return;
-  }
   const count = await connection.run((store) => store.count(span));
-  await confirm(`${meaning}: ${plural(count, "key")} of ${connection.name}.`, yes);
+  await confirm(`${meaning}: ${plural(count, "key")} of ${connection.name}.`, false, "--range");
 }
 
 /**

@@ -3,11 +3,12 @@
  *
  * Each candidate has a key in a queue, and the oldest key wins. etcd's API keeps the queue of `job` below `job/`, and
  * durable-raft's HTTP API keeps it below `locks/job/`. If the server is durable-raft, a holder of only one of them
- * would not exclude the clients of the other API. So `EtcdStore` then enters both queues, unless the name or the user's
- * rights rule that out.
+ * would not exclude the clients of the other API. So `EtcdStore` then enters both queues, and refuses if the name or the
+ * user's rights rule that out.
  */
 
 import { RaftError } from "../../client/index.ts";
+import { CliError, exitCode } from "../exit.ts";
 import { behind, type Candidacy, type Store, type Won } from "../store.ts";
 import type { EtcdGateway } from "./gateway.ts";
 import { decode, encode } from "./messages.ts";
@@ -49,7 +50,7 @@ export async function enter(store: Store, gateway: EtcdGateway, candidacy: Candi
 
 /**
  * Puts the candidate's key into both queues, where etcd's `lock` or `campaign` call then finds it, and returns the
- * names of the queues. If only etcd's queue can be used, it returns that name alone. One revision creates both keys, so
+ * names of the queues. If only etcd's queue can be used, it needs `isEtcdOnly`. One revision creates both keys, so
  * all waiters have the same order in both queues. That prevents deadlocks, and keeps the fencing tokens increasing.
  */
 async function enterBoth(store: Store, candidacy: Candidacy): Promise<string[]> {
@@ -57,8 +58,9 @@ async function enterBoth(store: Store, candidacy: Candidacy): Promise<string[]> 
   if (name === "" || Buffer.byteLength(name) > maxNameBytes) return [name];
   const shared = `${kind}s/${name.replaceAll("%", "%25").replaceAll("/", "%2F")}`;
   const alone = (reason: string): string[] => {
-    candidacy.warn(`This ${kind} does not exclude clients of the HTTP API, or raftctl with a token: ${reason}.`);
-    return [name];
+    if (candidacy.isEtcdOnly) return [name];
+    const cause = `This ${kind} would not exclude clients of the HTTP API, or raftctl with a token: ${reason}.`;
+    throw new CliError(cause, exitCode.usage, "If all clients that compete for it use etcd's API, add --etcd-only.");
   };
   if (shared.startsWith(`${name}/`)) return alone(`their keys begin with ${name}/`);
   const queues = [name, shared];

@@ -20,6 +20,7 @@ import {
   OpenQuestion,
   parseMetadata,
   parseTtl,
+  reportLoss,
   wrongFile,
 } from "./record.ts";
 
@@ -144,7 +145,7 @@ function isPage(parts: readonly JsonPart[]): boolean {
 
 function readPage(parts: readonly JsonPart[], items: JsonPart, choices: FileChoices): FileRecord[] {
   if (parts.some(({ name, json }) => name === "cursor" && json !== "null")) {
-    choices.warn?.("The file is one page of a longer list: it has a cursor, and the keys after it are missing.");
+    reportLoss("The file is one page of a longer list: it has a cursor, and the keys after it are missing.", choices);
   }
   return readWhole(items.json, choices);
 }

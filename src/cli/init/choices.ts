@@ -77,7 +77,11 @@ async function select<Value>(
   options: readonly { readonly value: Value; readonly cells: readonly string[] }[],
 ): Promise<Value> {
   if (!canAsk()) {
-    throw new CliError("init has questions, but no terminal.", exitCode.usage, "Add --yes to take the defaults.");
+    throw new CliError(
+      "The command has questions, but no terminal.",
+      exitCode.usage,
+      "Add --yes to take the defaults.",
+    );
   }
   const rows = output.formatTable([
     ["", ...header],

@@ -8,6 +8,8 @@ const options: Readonly<Record<string, string>> = {
   exact: "--exact --yes",
   if_absent: "--keep-existing",
   allow_empty: "--allow-empty",
+  accept_loss: "--accept-loss",
+  revive_tokens: "--revive-tokens",
   former: "--former",
   dry_run: "--dry-run",
 };

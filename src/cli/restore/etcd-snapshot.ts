@@ -132,7 +132,7 @@ function readKeyValue(
 ): { readonly entry: Entry; readonly revisions: Revisions } {
   const fields = fieldsOf(bytes);
   const lease = BigInt.asIntN(64, integerOf(fields.get(6))).toString();
-  const lifetime: Lifetime | null = lease === "0" ? null : { lease, leftMs: leases.get(lease) ?? 0 };
+  const lifetime: Lifetime | null = lease === "0" ? null : { lease, leftMs: leases.get(lease) ?? null };
   return {
     entry: { key: bytesOf(fields.get(1)), value: bytesOf(fields.get(5)), contentType: "", metadata: "", lifetime },
     revisions: {

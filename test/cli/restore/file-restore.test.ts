@@ -86,7 +86,7 @@ test("a record without a value, and --keep-existing, spare a key", async () => {
   const store = new Restorer();
   await store.put("k/21", "mine");
   const file = list((key) => ({ key, flags: 0, value: key === "k/21" ? null : btoa(value) }));
-  expect((await store.restore(file)).said).toMatch(/1 skipped.*--accept-loss/s);
+  expect((await store.restore(file, "--yes")).said).toMatch(/1 skipped.*--accept-loss/s);
   expect(await store.restore(backup, "--keep-existing")).toEqual({
     code: 0,
     said: expect.stringContaining("12 skipped") as unknown,
@@ -105,7 +105,15 @@ test.each([
   ["large values", large, ["--accept-loss"], 1, /"img\/hero", "img\/map".*--skip-large.*recipes\.md/],
   ["a value above the proxy's limit", sized({ a: 1, b: 1.2e6 }), [], 1, /Raise its limit/],
   ["an empty dump", "{}", [], 0, /no keys.*--remote/],
-  ["nulls", '{"a":null,"b":{"value":null}}', [], 0, /2 skipped.*null.*"a", "b"/s],
+  ["nulls", '{"a":null,"b":{"value":null}}', ["--accept-loss"], 0, /2 skipped.*null.*"a", "b"/s],
+  [
+    "a truncated dump",
+    '{"header":{"revision":5},"kvs":[{"key":"YQ==","value":"MQ=="}],"more":true}',
+    [],
+    1,
+    /--accept-loss/,
+  ],
+  ["a lease without a TTL", '{"key":"a","value":"1","lease":"7"}', [], 1, /--lease-ttl 1h/],
 ])("nothing is written for %s", async (_, file, options, code, said) => {
   const store = new Restorer();
   expect(await store.restore(file, ...options)).toEqual({ code, said: expect.stringMatching(said) as unknown });
@@ -142,7 +150,18 @@ test("import also stays below the limit of the proxy", async () => {
   expect(await new Restorer().run("import", file, "--format", "json")).toEqual({ code: 0, said: "12 keys stored\n" });
 });
 
-test("a --group that --into overrides gets a warning", async () => {
-  const { said } = await new Restorer().restore('[{"key":"a","value":"1"}]', "--into", "other");
-  expect(said).toContain("--group is ignored: the file goes into other.");
+test("a --group that --into would override is refused", async () => {
+  const { code, said } = await new Restorer().restore('[{"key":"a","value":"1"}]', "--into", "other");
+  expect([code, said]).toEqual([2, expect.stringContaining("both name the target")]);
+});
+
+test.each([
+  ["one page of a list", '{"items":[{"key":"a","value":"1"}],"cursor":"next","revision":7}', "--accept-loss"],
+  ["replaced bytes", '[{"key":"a","value":"\uFFFDPNG"}]', "--accept-loss"],
+  ["a lease without a TTL", '[{"key":"a","value":"1","lease":"7","mod_revision":2}]', "--lease-ttl=1h"],
+])("import stores %s only with a flag", async (_, file, flag) => {
+  const store = new Restorer();
+  expect([(await store.run("import", file, "--format", "json")).code, await store.keys()]).toEqual([2, []]);
+  await store.run("import", file, "--format", "json", flag);
+  expect((await store.keys()).map((one) => [one.key, "ttl_ms" in one])).toEqual([["a", flag.includes("ttl")]]);
 });

@@ -110,7 +110,7 @@ describe("a restore from the bucket", () => {
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { code, errors } = await raftctl.run(`RAFT_URL=${url} raftctl restore --into other`);
+    const { code, errors } = await raftctl.run(`RAFT_URL=${url} raftctl restore --into other --yes`);
     expect([code, errors]).toEqual([6, expect.stringContaining("--continue")]);
   });
 
@@ -133,7 +133,7 @@ describe("a restore from the bucket", () => {
     await once(server.listen(0, "127.0.0.1"), "listening");
     onTestFinished(() => void server.close());
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { child, result } = raftctl.start(`RAFT_URL=${url} exec raftctl restore --into other`);
+    const { child, result } = raftctl.start(`RAFT_URL=${url} exec raftctl restore --into other --yes`);
     const { headers } = await asked.promise;
     child.kill("SIGINT");
     const { code, errors } = await result;
@@ -145,7 +145,7 @@ describe("a restore from the bucket", () => {
 test.each(["dump", "<(cat dump)"])("a restore of %s that a signal ends says how to go on", async (path) => {
   const asked = Promise.withResolvers<IncomingMessage>();
   const server = restoreServer((request, response) => {
-    if (!request.url!.includes("dry_run")) asked.resolve(request);
+    if (!request.url!.includes("compare")) asked.resolve(request);
     else request.resume().on("end", () => response.setHeader("content-type", "application/json").end(checked));
   });
   const checked = JSON.stringify({ format: "lines", keys: 1, created: 1, replaced: 0, skipped: 0, expired: 0 });
@@ -166,9 +166,9 @@ test.concurrent.each([
   ["--etcd del --hex 00 00 --range", ""],
   ["txn", '{"then":[{"delete":{"all":true}}]}'],
   ["txn", '{"else":[{"txn":{"then":[{"delete":{"start":"AA==","end":null,"key_encoding":"base64"}}]}}]}'],
-])("%s %s asks or warns before it deletes all keys", async (command, input) => {
+])("%s %s needs --yes to delete all keys", async (command, input) => {
   const { code, errors } = await raftctl.run(`raftctl --group spared ${command}`, input);
-  expect([code, errors]).toEqual([command === "txn" ? 0 : 2, expect.stringContaining("all keys")]);
+  expect([code, errors]).toEqual([2, expect.stringContaining("all keys")]);
 });
 
 test("a revert with etcd's API joins the earlier lease, and says what is lost", async () => {
@@ -188,13 +188,13 @@ test("a revert with etcd's API joins the earlier lease, and says what is lost", 
 test("an empty backup replaces a file with keys only on request", async () => {
   await raft.put("kept/1", "1");
   await raftctl.run("raftctl backup kept.ndjson --prefix kept/");
-  const line = "raftctl backup kept.ndjson --prefix kpet/";
+  const line = "raftctl backup kept.ndjson --prefix kpet/ --yes";
   expect([(await raftctl.run(line)).code, textIn("kept.ndjson")]).toEqual([3, expect.stringContaining("kept/1")]);
   expect((await raftctl.run(`${line} --allow-empty && ${line}`)).code).toBe(0);
 });
 
 test.each(["csv", "json", "ndjson"])(
-  "an export as %s that fails leaves a file with keys, and an empty one warns",
+  "an export as %s that fails leaves a file with keys, and so does an empty one",
   async (format) => {
     await raft.put(`${format}/1`, "1");
     const line = `raftctl export kept.${format} --prefix ${format}/`;
@@ -204,7 +204,7 @@ test.each(["csv", "json", "ndjson"])(
     expect((await raftctl.run(failing)).code).toBe(1);
     expect([before, textIn(`kept.${format}`)]).toEqual([expect.stringContaining(`${format}/1`), before]);
     const { code, errors } = await raftctl.run(`${line} --group defualt`);
-    expect([code, errors]).toEqual([0, expect.stringContaining("has no such keys")]);
+    expect([code, errors, textIn(`kept.${format}`)]).toEqual([2, expect.stringContaining("has no such keys"), before]);
   },
 );
 
@@ -323,11 +323,15 @@ test("--disconnect reaches the server with each change of a token", async () => 
   }
 });
 
-test("two keys are still a range, with a warning", async () => {
+test("a script deletes a range only with --range, also in a transaction", async () => {
   await Promise.all(["r/a", "r/b", "r/c"].map((key) => raft.put(key, "")));
-  const { output, errors } = await raftctl.run("raftctl del r/a r/c");
-  expect(output).toBe("2 keys deleted\n");
-  expect(errors).toMatch(/^Two keys are a range.*\n$/);
+  for (const refused of [
+    await raftctl.run("raftctl del r/a r/c"),
+    await raftctl.run("raftctl txn", "\ndel r/a r/c\n"),
+  ]) {
+    expect(refused).toMatchObject({ code: 2, errors: expect.stringContaining("--range") as string });
+  }
+  expect(await raftctl.run("raftctl del r/a r/c --range")).toEqual({ code: 0, output: "2 keys deleted\n", errors: "" });
 });
 
 test.each(["csv", "ndjson"])("a lifetime survives export and import as %s", async (format) => {
@@ -510,9 +514,11 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
   });
 });
 
-test("a script imports null as text, with a warning", async () => {
-  const { errors } = await raftctl.run(`echo '{"key":"nothing","value":null}' | raftctl import --format ndjson`);
-  expect([await raft.getText("nothing"), errors]).toEqual(["null", expect.stringContaining("--nulls")]);
+test("a script imports null as text only if it says so", async () => {
+  const line = `echo '{"key":"nothing","value":null}' | raftctl import --format ndjson`;
+  expect(await raftctl.run(line)).toMatchObject({ code: 2, errors: expect.stringContaining("--nulls") as string });
+  await raftctl.run(`${line} --yes`);
+  expect(await raft.getText("nothing")).toBe("null");
 });
 
 test("the output of wrangler kv bulk get is restored as it is", async () => {

@@ -122,7 +122,7 @@ test("a move says that its source has changed after each kind of change of the t
     for (const [isOfTenant, change] of changes) {
       await site.raftctl("--group old backup");
       await change();
-      const said = await site.raftctl(`${move} --json`);
+      const said = await site.raftctl(`${move} --json --yes`);
       expect([/"source_changed":\s*true/.test(said), /has changed since.*--exact/.test(said)]).toEqual([
         isOfTenant,
         isOfTenant,
@@ -226,14 +226,14 @@ test.each([
   }),
 );
 
-test("an export counts its private keys on standard error, and can leave them out", () =>
+test("an export leaves out private keys, and counts them on standard error", () =>
   atSite(async (site, folder) => {
     const raft = await newGroup(site, "shop");
     await raft.put("site/title", "Hello");
     await raft.once("site/reset-link", () => "code=81");
     const line = `--group shop export ${folder}/f.ndjson --prefix site/`;
-    expect(await site.raftctl(line)).toContain("includes 1 private key");
     expect(await site.raftctl(`${line} --skip-private`)).not.toContain("private key");
+    expect(await site.raftctl(line)).toContain("leaves out 1 private key");
     expect(readFileSync(`${folder}/f.ndjson`, "utf8")).toBe('{"key":"site/title","value":"Hello"}\n');
   }));
 
@@ -256,7 +256,9 @@ test.each([
       (await raft.limit(`${name}api`, { max: 1, windowMs: 3_600_000 })).allowed,
     ];
     const [result, receipt] = await work(source, "acme/", "first");
-    await source.once("acme/running", () => site.raftctl(`--group old export ${folder}/f.${format}${selection}`));
+    await source.once("acme/running", () =>
+      site.raftctl(`--group old export ${folder}/f.${format}${selection} --with-private`),
+    );
     const said = await site.raftctl(`--group new import ${folder}/f.${format}${prefix && ` --prefix ${prefix}`}`);
     expect(said).toContain("fencing tokens");
     expect((await contentOf(target, "_raft/")).size).toBe(3);

@@ -24,10 +24,10 @@ const writes: Readonly<
 };
 
 test.each([
-  [`${restore} --only acme/ --exact --yes`, false],
-  [`${restore} --exact --yes`, true],
-  [`${restore} --only acme/`, false],
-  ["restore FILE --into shop", false],
+  [`${restore} --only acme/ --exact --yes --accept-loss`, false],
+  [`${restore} --exact --yes --accept-loss`, true],
+  [`${restore} --only acme/ --accept-loss`, false],
+  ["restore FILE --into shop --yes", false],
 ])("after `%s`, the retry of an undone write fails, and other retries get their first result", (line, hasSession) =>
   atSite(async (site, folder) => {
     const plain = await newGroup(site, "shop");
@@ -62,7 +62,7 @@ test.each([
   }),
 );
 
-test.each([`${restore} --yes`, "--group other restore --into shop --yes", "restore FILE --into shop"])(
+test.each([`${restore} --yes`, "--group other restore --into shop --yes", "restore FILE --into shop --yes"])(
   "after %s with --keep-existing, a retry gets its first result although its key was written again, unless its deletion was undone",
   (line) =>
     atSite(async (site, folder) => {
@@ -187,7 +187,7 @@ test("rollbacks at once from near and far all keep their records, so no retry re
 test("status names neither an abandoned restore nor a refused one", () =>
   atSite(async (site) => {
     const raft = await interrupt(site, "");
-    expect(await site.raftctl(`${restore} --only acme/`)).toContain("may lack keys");
+    expect(await site.raftctl(`${restore} --only acme/ --yes`)).toContain("may lack keys");
     await expect(site.raftctl("restore --into shop --abandon --dry-run")).rejects.toThrow("exits with 2");
     expect(await site.raftctl("restore --into shop --abandon")).toContain("1 unfinished restore abandoned");
     await expect(site.raftctl(`${restore} --only none/ --prefix acme/ --exact --yes`)).rejects.toThrow("only delete");

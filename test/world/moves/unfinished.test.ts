@@ -146,7 +146,7 @@ async function keysOf({ target }: Scene, isWanted: (key: string) => boolean): Pr
 }
 
 function wordsOf({ from, into, flags }: Restore): string[] {
-  return ["--group", from, "restore", "--into", into, ...flags];
+  return ["--group", from, "restore", "--into", into, ...flags, "--accept-loss", "--yes"];
 }
 
 const twins = new Map<Restore, string[][]>();
@@ -212,7 +212,7 @@ test.each(cases)(
       await site.raftctl(`--group ${scene.groups.from} backup`);
       const fromBackup = await site.raftctl(`--group ${scene.groups.into} backup`);
       const fromNeighbour = await site.raftctl(
-        `--group ${scene.groups.into} restore --into ${scene.groups.into} --only bolt/`,
+        `--group ${scene.groups.into} restore --into ${scene.groups.into} --only bolt/ --yes`,
       );
       for (const said of [fromBackup, fromNeighbour, await statusOf(site)]) {
         expect(said).toMatch(/has not finished.*repeat its command/s);
@@ -271,7 +271,7 @@ test.each(modes.flatMap((name, at) => [name, modes[(at + 1) % modes.length] ?? "
       const scene = await prepare(site, restore);
       await interrupted(scene, [...wordsOf(restore), "--revision", `${scene.revision}`], "Ctrl-C", 2);
       const [first, latest] = await refused(scene, wordsOf(other));
-      expect(latest.slice(2, -2)).toEqual(wordsOf(other));
+      expect(latest.slice(2, -2)).toEqual(wordsOf(other).slice(0, -1));
       await expectFinished(scene, restore, twin, () => site.raftctl(first));
     });
   },

@@ -214,7 +214,7 @@ const operations: Readonly<Record<string, (crowd: Crowd) => Promise<void>>> = {
 
   async "move a busy tenant by an export"(crowd) {
     const file = `${crowd.story.folder}/export.${crowd.story.random.pick(["csv", "json", "ndjson"])}`;
-    await moveBusyTenant(crowd, `export ${file}`, `import ${file}`, true);
+    await moveBusyTenant(crowd, `export ${file} --with-private`, `import ${file}`, true);
   },
 
   async "move a group into a new one"(crowd) {

@@ -56,7 +56,7 @@ async function undoMistake(story: Story, { tenant, isPartial = false, file, mode
   await (isExact ? inVain(() => tenant.use("receipt")) : tenant.use("receipt"));
   await run("del", key);
   const only = file === undefined && isPartial && `--only ${tenant.prefix}`;
-  await story.meanwhile(run("restore", file ?? `--into ${group} --time ${time}`, only, mode), reach);
+  await story.meanwhile(run("restore", file ?? `--into ${group} --time ${time}`, only, mode ?? "--yes"), reach);
   for (const one of reach) one.past.restores += 1;
   if (undoesPayment) await tenant.use("once");
   if (isExact) await tenant.use("receipt");
@@ -151,7 +151,7 @@ const operations: Readonly<Record<string, (story: Story) => Promise<void>>> = {
     await useAll(tenant, ["once", "receipt", "limit"]);
     const lines = [
       "group put orders-own",
-      `--group ${groupOf(tenant)} export ${file} --prefix ${tenant.prefix}`,
+      `--group ${groupOf(tenant)} export ${file} --with-private --prefix ${tenant.prefix}`,
       `--group orders-own import ${file} --prefix new/`,
       `--group orders-own mv --prefix new/${tenant.prefix} ${tenant.prefix}`,
     ];

@@ -43,6 +43,7 @@ const otherCommands = {
     "restore --format",
     "restore --lease-ttl",
     "restore --accept-loss",
+    "restore --revive-tokens",
     "restore --skip-large",
   ],
   "changes nodes or history, but no key": ["members", "transfer", "recover", "compaction", "restore --abandon"],

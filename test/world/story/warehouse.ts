@@ -44,5 +44,11 @@ export async function copyWarehouse(story: Story): Promise<void> {
   await step("annex", "spare/", "--group depot restore --into annex --only stock/ --prefix spare/");
   const [backup, exported] = [`${folder}/annex.ndjson.gz`, `${folder}/shed.${random.pick(["csv", "json", "ndjson"])}`];
   await step("shed", "spare/", `--group annex backup ${backup}`, `restore ${backup} --into shed`);
-  await step("barn", "spare/", "group put barn", `--group shed export ${exported}`, `--group barn import ${exported}`);
+  await step(
+    "barn",
+    "spare/",
+    "group put barn",
+    `--group shed export ${exported} --with-private`,
+    `--group barn import ${exported}`,
+  );
 }
