@@ -15,7 +15,10 @@ import { wakingSection } from "./sections/waking.ts";
 import { type Workload, workloadSection } from "./workload.ts";
 
 export function sectionsOf(
-  mode: Exclude<Mode, "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms">,
+  mode: Exclude<
+    Mode,
+    "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
+  >,
   workload: Workload,
 ): readonly Section[] {
   switch (mode) {

@@ -35,6 +35,8 @@ export class DeferredKeys {
   private readonly touched = new Set<string>();
   /** Whether the present command has used `PRAGMA defer_foreign_keys`. */
   private defersAll = false;
+  /** Whether it has changed the definition of a child or a parent. */
+  private hasDefined = false;
 
   constructor(host: KeysHost) {
     this.host = host;
@@ -49,7 +51,7 @@ export class DeferredKeys {
   reset(): void {
     this.orphans.clear();
     this.touched.clear();
-    this.defersAll = false;
+    [this.defersAll, this.hasDefined] = [false, false];
   }
 
   /** Called before each statement of a command that writes. */
@@ -64,6 +66,7 @@ export class DeferredKeys {
       if (!named.some((token) => sources.has(token?.value ?? ""))) continue;
       if (!this.orphans.has(name)) this.orphans.set(name, this.count(name));
       this.touched.add(name);
+      this.hasDefined ||= kind === "define";
     }
   }
 
@@ -79,9 +82,10 @@ export class DeferredKeys {
     if (isRenamed) orphans.clear();
     for (const [name, count] of after) orphans.set(name, count);
     touched.clear();
-    // The pragma would last until the commit, and so for the later commands of this turn.
-    if (this.defersAll) this.host.sql.exec("PRAGMA defer_foreign_keys = OFF");
-    this.defersAll = false;
+    // The pragma would last for the later commands of this turn. Its end also resets SQLite's count of violations, which
+    // stays too high if a table is renamed in place of a dropped parent.
+    if (this.defersAll || this.hasDefined) this.host.sql.exec("PRAGMA defer_foreign_keys = OFF");
+    [this.defersAll, this.hasDefined] = [false, false];
   }
 
   private count(table: string): number {
