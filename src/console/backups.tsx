@@ -124,11 +124,13 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
       verified = false,
       differing = 0,
       warning,
-    } = await session.admin.restore({ ...options, accept_loss: lossy === once }).catch((error: unknown) => {
-      if (!(error instanceof RaftError) || !("overwritten" in error.facts)) throw error;
-      setLossy(once);
-      throw new Error(messageOf(error).replace("add accept_loss=true", "press Restore again"));
-    });
+    } = await session.admin
+      .restore({ ...options, ...(lossy === once && { accept_loss: true }) })
+      .catch((error: unknown) => {
+        if (!(error instanceof RaftError) || !("overwritten" in error.facts)) throw error;
+        setLossy(once);
+        throw new Error(messageOf(error).replace("add accept_loss=true", "press Restore again"));
+      });
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
       const cause = "Another program wrote in the meantime, or the backup does not have the TTL of a key.";

@@ -63,6 +63,11 @@ test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single
   expect(error).toMatchObject({ message: "invalid_key: Refused. Keys done so far: 250.", hint: "" });
 });
 
+test("a stale count sends no transaction, which would need a leader", async () => {
+  const page = { items: [{ key: "a", mod_revision: 2 }], cursor: null, revision: 2 };
+  expect(await run("get a --count-only --stale", page)).toEqual({ sent: [null], printed: ["1"] });
+});
+
 test("a deletion names its group only at a terminal", async ({ onTestFinished }) => {
   const { isTTY } = process.stderr;
   onTestFinished(() => void Object.assign(process.stderr, { isTTY }));

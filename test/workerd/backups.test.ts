@@ -318,7 +318,9 @@ test.each([
     ({ status } = await worker.fetch("PUT", `kv/${prefix}${at}`, "x".repeat(100_000)));
   }
   expect(status).toBe(507);
-  expect(await worker.call("POST", `restore?into=filled-${prefix}&exact=true`)).toMatchObject({ verified: true });
+  expect(await worker.call("POST", `restore?into=filled-${prefix}&exact=true&revision=2`)).toMatchObject({
+    verified: true,
+  });
   expect(await worker.contentOf(`filled-${prefix}`)).toBe(content);
 });
 
@@ -330,6 +332,6 @@ test("a rollback that a full group refuses leaves each key in one of its two sta
   await worker.fetch("PUT", "kv/a/x", "newer");
   for (let at = 0; at < 4; at += 1) await worker.fetch("PUT", `kv/b/${at}`, "x".repeat(300_000));
   await worker.call("PUT", "groups/still-full", JSON.stringify({ max_bytes: 1_048_576 }));
-  expect((await worker.fetch("POST", "restore?into=still-full&only=a/&exact=true")).status).toBe(507);
+  expect((await worker.fetch("POST", "restore?into=still-full&only=a/&exact=true&revision=2")).status).toBe(507);
   expect(await (await worker.fetch("GET", "kv/a/x")).text()).toBe("newer");
 });

@@ -79,7 +79,7 @@ test("a creation that a deletion overtakes is refused, because tokens still name
 });
 
 test.each([
-  ["a restore", "proposeLines", "restore?into=NAME", ""],
+  ["a restore", "proposeLines", "restore?into=NAME&accept_loss=true", ""],
   ["an import", "proposeLines", "import", "EXPORT"],
   ["a copy", "propose", "copy", '{"key":"a","to":"b"}'],
   ["a revert", "propose", "kv/a?revert=2", ""],

@@ -269,7 +269,14 @@ test("the JSON of another server is no success", async () => {
   const server = createHttpServer((_, response) => response.setHeader("content-type", "application/json").end("{}"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const url = `http://127.0.0.1:${(server.address() as { readonly port: number }).port}`;
-  const codes = { token: 1, "--etcd get a": 1, backup: 6, "compaction 3": 6, "restore --into a": 6, "--etcd del a": 6 };
+  const codes = {
+    token: 1,
+    "--etcd get a": 1,
+    backup: 6,
+    "compaction 3": 6,
+    "restore --into a --yes": 6,
+    "--etcd del a": 6,
+  };
   for (const [line, code] of Object.entries(codes)) {
     const result = await run(line.split(" "), { url });
     expect([line, result.code, result.errors]).toEqual([line, code, expect.stringContaining("is not from")]);
@@ -366,6 +373,12 @@ test("a name is one lock, whichever API the holders use", async () => {
     onOutput: (token) => void release(token.trim()),
   });
   expect(holder.code).toBe(125);
+});
+
+test("a lock that can't exclude the clients of the HTTP API needs --etcd-only", async () => {
+  const lock = (...flags: string[]) => run(["--etcd", "lock", "locks", ...flags, "--", "echo", "ran"]);
+  expect(await lock()).toEqual({ code: 125, output: "", errors: expect.stringContaining("--etcd-only") as string });
+  expect(await lock("--etcd-only")).toEqual({ code: 0, output: "ran\n", errors: "" });
 });
 
 test("a backup is complete, or is no backup", async () => {
