@@ -197,14 +197,14 @@ test.each(["csv", "json", "ndjson"])(
   "an export as %s that fails leaves a file with keys, and so does an empty one",
   async (format) => {
     await raft.put(`${format}/1`, "1");
-    const line = `raftctl export kept.${format} --prefix ${format}/`;
+    const line = `raftctl export rows.${format} --prefix ${format}/`;
     await raftctl.run(line);
-    const before = textIn(`kept.${format}`);
+    const before = textIn(`rows.${format}`);
     const failing = `raftctl put ${format}/2 1 --metadata '[9007199254740993]' && ${line}`;
     expect((await raftctl.run(failing)).code).toBe(1);
-    expect([before, textIn(`kept.${format}`)]).toEqual([expect.stringContaining(`${format}/1`), before]);
+    expect([before, textIn(`rows.${format}`)]).toEqual([expect.stringContaining(`${format}/1`), before]);
     const { code, errors } = await raftctl.run(`${line} --group defualt`);
-    expect([code, errors, textIn(`kept.${format}`)]).toEqual([2, expect.stringContaining("has no such keys"), before]);
+    expect([code, errors, textIn(`rows.${format}`)]).toEqual([2, expect.stringContaining("has no such keys"), before]);
   },
 );
 
@@ -227,7 +227,7 @@ test.concurrent.for([
   let isReplaced = false;
   const proxy = createServer((request, response) => {
     const { url = "", method, headers } = request;
-    if (isReplaced || method === "GET" || url.includes("dry_run")) {
+    if (isReplaced || method === "GET" || /dry_run|compare/.test(url)) {
       const forwarded = httpRequest(cluster.url.origin + url, { method, headers }, (answer) => {
         answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
       });

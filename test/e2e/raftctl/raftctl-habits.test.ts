@@ -57,10 +57,10 @@ afterAll(() => {
 
 test.each([
   [
-    "HTTP_PROXY=$RAFT_URL raftctl --url store.test --token t get a",
+    "HTTP_PROXY=$RAFT_URL raftctl --url http://store.test --token t get a",
     /^0: raftctl: .* http:..store.test are not encrypted.*\none$/,
   ],
-  ["HTTP_PROXY=$RAFT_URL raftctl login store.test --token t", /^0: raftctl: .* not encrypted/],
+  ["HTTP_PROXY=$RAFT_URL raftctl login http://store.test --token t", /^0: raftctl: .* not encrypted/],
   ["ETCDCTL_ENDPOINTS=$RAFT_URL/etcd raftctl --etcd get a", /^0: .*ETCDCTL_ENDPOINTS is ignored, so this goes to http/],
   ["raftctl --url $RAFT_URL/v1/groups/shop get a", /^2: .*\nTry --url \S+\d --group shop/],
   ["raftctl --url $RAFT_URL/v1/kv get a", /^2: raftctl: The API is not at/],
