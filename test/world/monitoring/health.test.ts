@@ -213,7 +213,7 @@ test("only a token for all keys of all groups sees the deployment, and one with 
   }));
 
 test("the age of the last backup is shown, and warns when it has failed or is overdue", () =>
-  monitored({ RAFT_BACKUPS: fakeBucket() }, async (operator) => {
+  monitored({ RAFT_BACKUP_PLAN: { groups: ["default"] }, RAFT_BACKUPS: fakeBucket() }, async (operator) => {
     const { world } = operator;
     expect(await operator.cluster()).toMatchObject({ health: { level: "ok" }, backup: { planned: true, time: null } });
     await asTrigger(operator, runBackups);
