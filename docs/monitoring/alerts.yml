@@ -53,7 +53,7 @@ groups:
         expr: durable_raft_finding{code="awaits_restore"}
         labels: { severity: critical }
         annotations:
-          summary: The group {{ $labels.group }} has started empty, but the bucket has a backup of it.
+          summary: The group {{ $labels.group }} has started empty, and awaits a restore.
           description: Run `raftctl status --all`, which prints the command that restores it.
 
       - alert: DurableRaftRestoreUnfinished

@@ -118,6 +118,7 @@ const ownTextCodes: Partial<Record<ErrorCode, StatusCode>> = {
   invalid_change: "invalidArgument",
   no_token_configured: "permissionDenied",
   misconfigured: "unavailable",
+  awaits_restore: "unavailable",
   node_unreachable: "unavailable",
   change_pending: "failedPrecondition",
   joint_change: "failedPrecondition",

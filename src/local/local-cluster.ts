@@ -161,7 +161,8 @@ async function askReady(url: URL, init: RequestInit): Promise<string> {
   try {
     const response = await fetch(new URL("/v1/groups/default/readyz", url), init);
     const text = await response.text();
-    return response.ok ? "ready" : text;
+    // A group that awaits its restore has a leader, and the restore needs the cluster to run.
+    return response.ok || text.includes('"awaits_restore"') ? "ready" : text;
   } catch (error) {
     return String(error);
   }

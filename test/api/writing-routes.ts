@@ -75,6 +75,7 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   backUpObject: [],
   restoreObject: [],
   restore: [keyed("POST", "restore?into=copy", undefined, backup)],
+  acceptEmpty: [rest("POST", "accept-empty")],
   abandonRestores: [rest("DELETE", "restore")],
   putGroup: [rest("PUT", "groups/copy", { keep_revisions: 500 })],
   deleteGroup: [rest("DELETE", "groups/copy?confirm=copy", undefined, { endsLater: true })],

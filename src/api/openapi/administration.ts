@@ -287,6 +287,12 @@ export const backupDescription: ResourceDescription = {
       summary: "Backs up what has changed in the group, and all keys if that is due.",
       answers: { 201: answer("The backup is complete.", "Backup") },
     },
+    "POST /accept-empty": {
+      id: "acceptEmpty",
+      summary: "Lets a group that has started empty serve without the keys of its backup.",
+      description: "It ends the error `awaits_restore`. It changes neither the bucket nor a group that serves already.",
+      answers: ok("Whether the group was waiting for this.", objectOf({ accepted: boolean })),
+    },
     "DELETE /restore": {
       id: "abandonRestores",
       summary: "Abandons the unfinished restores into the group, and leaves its keys as they are.",

@@ -14,7 +14,7 @@ import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ignoringLock } from "../../cluster/base/bucket.ts";
-import { ApiError, groupDeleted, ignoring } from "../../cluster/base/errors.ts";
+import { ApiError, groupDeleted, hasCode, ignoring } from "../../cluster/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
@@ -27,7 +27,6 @@ import { encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { withScheduledMemory } from "../archive-memory.ts";
 import { Archive, isWhole, otherBackupText } from "./archive.ts";
-import { awaitedRestore, noteAwaitedRestores } from "./awaited-restores.ts";
 import { type Backup, hasPresentFormat, hasState, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./deployment.ts";
@@ -71,6 +70,9 @@ export async function runBackups(env: Env): Promise<void> {
   if (bucket === undefined && given === undefined) return;
   if (bucket === undefined) throw new Error("the Worker's configuration has no bucket with the binding RAFT_BACKUPS");
   const plan = readBackupPlan(env);
+  // Maintenance is used to move to another deployment. Both then have the bucket, and a group may be half restored, so
+  // nothing is backed up.
+  if (isInMaintenance(env)) return;
   const cluster = new ClusterClient();
   const failures: string[] = [];
   const fail = (subject: string, error: unknown): void => {
@@ -78,7 +80,7 @@ export async function runBackups(env: Env): Promise<void> {
   };
   let directoryError: ApiError | undefined;
   const planned = await plannedGroups(cluster, env, plan.groups).catch((error: unknown) => {
-    fail("the list of groups", error);
+    if (!hasCode(error, "awaits_restore")) fail("the list of groups", error);
     if (error instanceof ApiError) directoryError = error;
     // The fallback is a stale read from a single node, which may lack the newest groups. If that fails too, only the
     // names that the plan spells out remain.
@@ -86,9 +88,6 @@ export async function runBackups(env: Env): Promise<void> {
       plan.groups.filter((name) => !name.endsWith("*")),
     );
   });
-  // Maintenance is used to move to another deployment. Both then have the bucket, and a group may be half restored, so
-  // nothing is backed up.
-  if (isInMaintenance(env)) return await noteAwaitedRestores(cluster, env, [systemGroup, ...planned]);
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
   const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
@@ -106,6 +105,8 @@ export async function runBackups(env: Env): Promise<void> {
       } catch (error) {
         // Another run is backing up the same group and is ahead of this one. It continues, and notes the outcome.
         if (error instanceof ApiError && error.message === otherBackupText) continue;
+        // The group has nothing to save, and health reports it.
+        if (hasCode(error, "awaits_restore")) continue;
         fail(group, error);
         outcomes.push({ group, backupFailed: true });
       }
@@ -132,8 +133,9 @@ async function backUpIfChanged(
   await archive.listOnce();
   if (!(await isStored(cluster, target, archive))) {
     const present = await readPresent(cluster, target);
-    const awaited = await awaitedRestore(group, archive, present.revision);
-    if (awaited !== null) return awaited;
+    // The state of a group that has started empty must neither become the newest backup nor make the real ones expire.
+    const hasStartedEmpty = present.revision <= 1 && (await archive.list()).some((one) => lastOf(one).revision > 1);
+    if (hasStartedEmpty) return backupMade(group, archive.epoch);
     await withScheduledMemory(present.sizeBytes, (memory) => {
       // After a wait for memory, the group may have compacted that revision.
       const isRecent = Date.now() - present.timeMs < 1000;

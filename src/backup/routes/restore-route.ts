@@ -18,6 +18,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
 import { storeTarget } from "../../cluster/access/target.ts";
 import { systemGroup } from "../../env.ts";
+import { forRestore } from "../empty-start/closure.ts";
 import { maxImportKeyLength } from "../import/import.ts";
 import { executeRestore } from "../restore/execute.ts";
 import { planRestore } from "../restore/plan.ts";
@@ -86,7 +87,17 @@ function parseRestore({ c, request, headers, target: from, parameters }: GroupRe
   if (choices.exact && group !== from.group && rawPath(request) === "/v1/restore") throw unnamedSource(group);
   tieRepetition(headers, into);
   const identity = identifying.map((name) => parameters.bytes(name)?.join());
-  return { from, into, wanted, choices, former, acceptsLoss, revivesTokens, once, identity };
+  return {
+    from: forRestore(from),
+    into: forRestore(into),
+    wanted,
+    choices,
+    former,
+    acceptsLoss,
+    revivesTokens,
+    once,
+    identity,
+  };
 }
 
 /**

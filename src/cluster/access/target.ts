@@ -171,7 +171,8 @@ export function deploymentTarget(env: Env, group: string, timeoutMs?: number): T
 export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
   const { env, timeoutMs, keepAlive, writes, memory } = caller;
   const authorize = (): Promise<void> => authorized(caller, async (access) => permit(access));
-  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize, memory };
+  const ofRestore = caller.machine === "restore" && { machine: caller.machine };
+  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize, memory, ...ofRestore };
 }
 
 /** The parsed configuration. An isolate receives the same object with each request. */

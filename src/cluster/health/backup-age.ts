@@ -18,12 +18,7 @@ import { askMonitor } from "../base/monitor.ts";
 
 export interface BackupNote {
   /** When the bucket was last known to have the present state of the group with this epoch. */
-  readonly backup?: {
-    readonly atMs: number;
-    readonly epoch: number;
-    /** Whether the backup is of a group that was lost, and an empty group of the same name has started in its place. */
-    readonly awaitsRestore?: boolean;
-  };
+  readonly backup?: { readonly atMs: number; readonly epoch: number };
   readonly backupFailed?: boolean;
 }
 
@@ -128,10 +123,6 @@ export function backupStateOf(
       `No backups are made: ${planned.message}.`,
       "Correct the Worker's configuration, and deploy.",
     );
-  }
-  if (time !== null && note?.backup?.awaitsRestore === true) {
-    const advice = `Run \`raftctl --group ${group} restore --into ${group} --time ${time}\`. To keep the group as it is, back it up.`;
-    return found("awaits_restore", [], "The group has started empty, but the bucket has a backup of it.", advice);
   }
   if (!planned || note === undefined) return { backup, findings };
   if (note.backupFailed === true) {

@@ -34,6 +34,7 @@ import {
   planFindings,
 } from "./backup-age.ts";
 import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
+import { emptyStartFindings } from "./empty-start.ts";
 import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
 import { groupStateOf, type NodeState } from "./group-state.ts";
 import { askMonitor } from "../base/monitor.ts";
@@ -237,7 +238,9 @@ async function ask(
   const state = groupStateOf(report);
   const { quiescent, leader } = state;
   if (!quiescent && report.statuses.length > 0) await visit?.(target);
-  const isKept = stamp !== null && quiescent && (await promiseNotices(cluster, target, report));
+  const closed = await emptyStartFindings(cluster, target, report);
+  // A group can open without waking, if it has only waited for another one.
+  const isKept = stamp !== null && quiescent && closed.length === 0 && (await promiseNotices(cluster, target, report));
   const nodes = state.nodes.map((node): NodeSummary => {
     const { id, reachable, version, store } = node;
     return { id, reachable, version, store, ...(reachable && { quiescent: node.quiescent === true }) };
@@ -245,7 +248,7 @@ async function ask(
   const facts = {
     quiescent,
     leader,
-    health: healthOf(state, [], target.members, unheard),
+    health: healthOf(state, closed, target.members, unheard),
     nodes,
     usage: usageOf(report.statuses),
   };

@@ -47,7 +47,7 @@ export function otherMachineRefusal(
   }
   if (runsClass) return null;
   if (meant === "class") return notClass;
-  if (meant !== "store") return null;
+  if (meant !== "store" && meant !== "restore") return null;
   // Programs wrap the store's machine in many ways, but each of them has its tables.
   return machine.tables?.some(isOfStore) === true || machineTables(sql).some(isOfStore) ? null : notStore;
 }

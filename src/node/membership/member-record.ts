@@ -149,6 +149,11 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
   }
 }
 
+/** Whether a group of this name has ever begun. It adds nothing to the record, and throws if that does not respond. */
+export async function hasRecordedNodes(env: Env, group: string): Promise<boolean> {
+  return (await recordMembers(env, { group, groupId: "" }, [])).length > 0;
+}
+
 export interface VisitOptions {
   /**
    * Whether this node has no log. Unless it was recorded with another storage, it does not wait for the other founders. In a later

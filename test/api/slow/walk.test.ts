@@ -59,6 +59,7 @@ const samples: Readonly<Record<string, Sample>> = {
   listBackups: { need: "administer" },
   makeBackup: { need: "administer" },
   restore: { need: "administer", query: "into=default" },
+  acceptEmpty: { need: "administer" },
   abandonRestores: { need: "administer" },
   listGroups: { need: "deployment" },
   describeGroup: { need: "administer" },

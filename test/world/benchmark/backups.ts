@@ -23,7 +23,7 @@ function delayBucket({ bucket, timeline }: World): void {
     const direct = bucket[method].bind(bucket) as (...given: unknown[]) => Promise<unknown>;
     const trips = method === "list" ? monthPages : 1;
     const delayed = async (...given: unknown[]): Promise<unknown> => {
-      for (let made = 0; made < trips; made += 1) await timeline.request.getStore()!.call(trip);
+      for (let made = 0; made < trips; made += 1) await (timeline.request.getStore()?.call(trip) ?? trip());
       return await direct(...given);
     };
     Object.assign(bucket, { [method]: delayed });

@@ -80,6 +80,7 @@ test("health and backups cover partitions, and a new deployment restores their n
       await project.sleep(600_000);
       const restore = async (from: string, into: string): Promise<string> =>
         (await project.ask("weur", "POST", `groups/${from}/restore?into=${into}`)).text;
+      if (groups === names) await project.ask("weur", "POST", "groups/_system/accept-empty");
       for (const group of groups) expect(await restore(group, group)).toContain('"verified":true');
       await project.sleep(1000);
       const secret = groups === names ? "root" : token;

@@ -1,6 +1,7 @@
 /** Stages the cause of each finding of health, in an idle and in a busy group. */
 
 import { describe, expect, test } from "vitest";
+import { setMarks } from "../../../src/backup/archive/marks.ts";
 import { changeRecords } from "../../../src/backup/restore/target-records.ts";
 import type { DeploymentHealth, GroupState } from "../../../src/client/index.ts";
 import { groupTarget } from "../../../src/cluster/access/target.ts";
@@ -109,7 +110,9 @@ const scenes: Readonly<Record<FindingCode, Scene>> = {
     },
   ],
   store_full: [(world) => fill(world, 1)],
-  awaits_restore: [(world) => noteBackup(world, { backup: { atMs: Date.now(), epoch: 0, awaitsRestore: true } })],
+  awaits_restore: [
+    (world) => setMarks(new ClusterClient(), groupTarget(world.envOf("@weur.trigger"), "default"), { closed: 1 }),
+  ],
   maintenance: [(world) => configure(world, { RAFT_MAINTENANCE: true })],
   restore_unfinished: [
     (world) => {

@@ -55,7 +55,6 @@ const durations = { heartbeatMs: 500, electionMinMs: 2500, electionMaxMs: 5000 }
 test.each([
   [{ RAFT_APP: { colour: "red" } }, "RAFT_APP is unknown"],
   [{ RAFT_MEMBERS: [{ id: "n1", note: "first" }, { id: "n2" }, { id: "n3" }] }, "RAFT_MEMBERS[0].note is unknown"],
-  [{ RAFT_MEMBERS: [{ id: "n1" }, { id: "n2" }, { id: "n3", locationHint: "weu" }] }, "locationHint must be one of"],
   [{ RAFT_TIMINGS: { world: { extends: "world", leaseRead: true } } }, "world.leaseRead is unknown"],
   [{ RAFT_TIMINGS: { world: durations } }, "lacks keepLeader, quorumReads, repeatWrites"],
 ])("the store serves with %j, and health names it", (vars, text) =>

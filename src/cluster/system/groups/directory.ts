@@ -11,7 +11,7 @@
  * linearizable read.
  */
 
-import { groupsNamed, partitionMark } from "../../../client/base/partition-name.ts";
+import { groupsNamed, parsePartition, partitionMark } from "../../../client/base/partition-name.ts";
 import { isIdentifier } from "../../../env.ts";
 import type { Compare, Operation } from "../../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../../kv/operations.ts";
@@ -157,14 +157,20 @@ export class GroupDirectory {
     if (hasFormerUsers) await this.store.txn(single(deleteOperation(oneKey(usersKey(group)))), exactlyOnce());
   }
 
-  /** Adds groups in use, except those that are known or deleted. */
-  async register(groups: readonly string[]): Promise<void> {
+  /**
+   * Adds groups in use, except those that are known or deleted.
+   *
+   * @param isByUse whether they have only been called, which creates no group beside partitions of its name
+   */
+  async register(groups: readonly string[], isByUse = false): Promise<void> {
     const valid = groups.filter(isIdentifier);
     const keysOf = (group: string): Uint8Array[] => [directoryKey("present", group), directoryKey("deleted", group)];
     const query = { kind: "getMany", keys: valid.flatMap(keysOf), withValues: false } as const;
     // A stale read does not wake the system group.
     const { items } = await this.store.query("many", query, { consistency: "stale" });
-    const missing = valid.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
+    const unlisted = valid.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
+    const refused = isByUse ? await Promise.all(unlisted.map((group) => this.isRefusedName(group))) : [];
+    const missing = unlisted.filter((_, at) => refused[at] !== true);
     if (missing.length === 0) return;
     const add = async (group: string): Promise<Operation> => {
       const epoch = await this.runningEpoch(group);
@@ -174,6 +180,14 @@ export class GroupDirectory {
     };
     const success = await Promise.all(missing.map(add));
     await this.store.txn({ kind: "txn", compares: [], success, failure: [] }, { harmless: true });
+  }
+
+  /** Whether the nodes refuse a name because it has partitions. They serve it if it had data before those. */
+  private async isRefusedName(group: string): Promise<boolean> {
+    if (parsePartition(group) !== null) return false;
+    if ((await this.stored("present", null, 1, true, group + partitionMark)).groups.length === 0) return false;
+    const named = new StoreClient(this.store.cluster, { ...this.store.target, group });
+    return (await named.query("status", { kind: "status" }).catch(ignoring("group_not_found"))) === undefined;
   }
 
   /**

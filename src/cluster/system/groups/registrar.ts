@@ -66,7 +66,7 @@ export class GroupRegistrar {
   /** @param first the group for which this is the first attempt */
   private async register(groups: string[], first: string | null, env: Env, keepAlive?: KeepAlive): Promise<void> {
     try {
-      await new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }).register(groups);
+      await new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }).register(groups, true);
       for (const group of groups) this.dueMs.delete(group);
     } catch {
       // No request depends on the directory, but the backups do, and this isolate may end before the next attempt.
@@ -85,7 +85,10 @@ export async function registerUnlisted(env: Env): Promise<void> {
   const all = (await listBucket(bucket, { prefix: unlisted }, Infinity)).map(({ key }) => key);
   for (let from = 0; from < all.length; from += batchGroups) {
     const names = all.slice(from, from + batchGroups);
-    await directory.register(names.map((name) => name.slice(unlisted.length)));
+    await directory.register(
+      names.map((name) => name.slice(unlisted.length)),
+      true,
+    );
     await callBucket(() => bucket.delete(names)).catch(ignoringLock);
   }
 }
