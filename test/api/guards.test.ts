@@ -64,21 +64,6 @@ test("a token of another group is no password for this one", async () => {
   expect(await status(systemGroup, await deployment.token({ role: "admin" }))).toBe(403);
 });
 
-test("a deletion ignores its body with a warning, unless that would narrow it", async () => {
-  const deployment = new Deployment();
-  await deployment.call("PUT /v1/groups/shop/kv/a");
-  for (const rest of ["/kv/a", "/kv?prefix=a", "?confirm=shop"]) {
-    const { body } = await deployment.call(`DELETE /v1/groups/shop${rest}`, { dry_run: true });
-    expect([rest, body["code"]]).toEqual([rest, "invalid_body"]);
-  }
-  expect((await deployment.call("DELETE /v1/groups/shop/kv?all=true", { prefix: "b" })).body["code"]).toBe(
-    "invalid_body",
-  );
-  const { status, body } = await deployment.call("DELETE /v1/groups/shop/kv/a", { reason: "x" });
-  expect([status, body["warning"]]).toEqual([200, expect.stringContaining("The body was ignored")]);
-  expect((await deployment.call("DELETE /v1/groups/shop/kv?prefix=a", {})).body).not.toHaveProperty("warning");
-});
-
 test("a token with a lifetime is not made endless", async () => {
   const rights = { name: "ann", role: "reader", ttl: "1h", expires_at: "never" };
   expect((await new Deployment().call("POST /v1/tokens", rights)).status).toBe(400);

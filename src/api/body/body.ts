@@ -81,18 +81,6 @@ export function refuseCompression(headers: Headers): void {
   );
 }
 
-/** Throws if the request has a body. The route would ignore it, although the client expects it to have an effect. */
-export async function refuseBody(request: Request, message: string): Promise<void> {
-  const bytes = await readBody(request);
-  if (bytes.length > 0) throw new ApiError("invalid_body", message);
-}
-
-/** Like `refuseBody`, but accepts the empty JSON that some clients send with each `POST`. */
-export async function refuseFields(request: Request, message: string): Promise<void> {
-  const text = new TextDecoder().decode(await readBody(request));
-  if (!/^(?:\{\s*\}|null|""|)$/.test(text.trim())) throw new ApiError("invalid_body", message);
-}
-
 /** Returns all bytes of a stream, up to the size of a value. */
 export function readStream(
   stream: ReadableStream<Uint8Array>,

@@ -53,7 +53,6 @@ const update = {
   "updated_by?": textThat("The token that made the last change, if it has a name."),
 } as const;
 const lease = { "lease?": textThat("The lease of the key, if it has one.") };
-const warning = { "warning?": textThat("Present when the path has slashes that Cloudflare may fold.") };
 const item = {
   ...value,
   "metadata?": { description: "JSON that is stored with the value, if there is any." },
@@ -100,9 +99,9 @@ export const kvDescription: ResourceDescription = {
       cursor: nullable(text),
       revision: whole,
     }),
-    Written: objectOf({ ...key, revision: whole, ...revisions, ...lease, ...warning }),
-    Deleted: objectOf({ ...key, revision: whole, ...revisions, "previous?": "Item", ...warning }),
-    Number: objectOf({ ...key, value: textThat("Decimal digits."), revision: whole, ...revisions, ...warning }),
+    Written: objectOf({ ...key, revision: whole, ...revisions, ...lease }),
+    Deleted: objectOf({ ...key, revision: whole, ...revisions, "previous?": "Item" }),
+    Number: objectOf({ ...key, value: textThat("Decimal digits."), revision: whole, ...revisions }),
     Page: objectOf({
       items: listOf("Item"),
       "common_prefixes?": listOf(objectOf({ prefix: text, "prefix_encoding?": { const: "base64" } })),

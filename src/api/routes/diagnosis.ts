@@ -7,7 +7,6 @@ import { largeCallBytes, NodeDiagnosis } from "../../cluster/members/diagnosis.t
 import { ApiError } from "../../cluster/base/errors.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { tellsCallersApart } from "../../support/observed.ts";
-import { refuseFields } from "../body/body.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";
@@ -53,12 +52,11 @@ async function restart(call: GroupRequest): Promise<Response> {
  * Checks the request, and returns the id of the node in its path. That node must be a member, because a call to any
  * other name would create a Durable Object.
  */
-async function memberOf({ c, cluster, request, target }: GroupRequest): Promise<string> {
+async function memberOf({ c, cluster, target }: GroupRequest): Promise<string> {
   await authorized(target, async (access) => {
     requireRole(access, "admin", "administer groups");
     permitWhole(access);
   });
-  await refuseFields(request, "This request takes no body: its path names the node.");
   const node = c.req.param("id") ?? "";
   const ids = (await readNewestStatus(cluster, target)).status.members.map(({ id }) => id);
   if (ids.includes(node)) return node;

@@ -7,7 +7,6 @@ import { storedName } from "../../cluster/coordination/wait-queue.ts";
 import type { IdempotencyKey } from "../../cluster/base/idempotency.ts";
 import { maxWindowMs } from "../../kv/limits.ts";
 import type { LimitCommand } from "../../kv/model.ts";
-import { refuseFields } from "../body/body.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../headers.ts";
 import { refuseParameter } from "../parameters.ts";
@@ -54,12 +53,11 @@ async function reset(call: GroupRequest): Promise<Response> {
 }
 
 async function commandOf(call: GroupRequest, action: LimitCommand["action"], max: number): Promise<LimitCommand> {
-  const { request, parameters } = call;
+  const { parameters } = call;
   const name = await storedNameOf(call);
   const windowMs =
     parameters.number("window", parseTtlMs, 1, maxWindowMs, windowRule) ?? refuseParameter("window", windowRule);
   const cost = parameters.parsed("cost", parseAmount, amountRule) ?? 1;
-  await refuseFields(request, "A limit takes no body: use parameters such as ?window=.");
   return { kind: "limit", action, name, windowMs, sliding: parameters.flag("sliding"), max, cost };
 }
 
