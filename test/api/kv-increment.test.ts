@@ -112,7 +112,7 @@ describe("the key", () => {
     ["a/b/increment", "a/b"],
     ["a/increment/increment", "a/increment"],
     ["a%2Fincrement/increment", "a/increment"],
-    ["/increment/increment", "/increment"],
+    ["%2Fincrement/increment", "/increment"],
     ["%ff/increment", "/w=="],
     ["increment/increment", "increment"],
   ])("of %s is %s", async (path, key) => {

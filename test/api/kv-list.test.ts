@@ -14,7 +14,7 @@ interface Page {
 
 async function filled(...keys: string[]): Promise<TestClient> {
   const client = new TestClient();
-  for (const key of keys) await client.put(`/v1/kv/${key}`, `value of ${key}`);
+  for (const key of keys) await client.put(`/v1/kv/${key.replaceAll("/", "%2F")}`, `value of ${key}`);
   return client;
 }
 

@@ -67,7 +67,7 @@ describe("keys", () => {
   test.each([
     ["/v1/kv/a/b", "a/b"],
     ["/v1/kv/a%2Fb", "a/b"],
-    ["/v1/kv//a//", "/a//"],
+    ["/v1/kv/%2Fa%2F/", "/a//"],
     ["/v1/kv/a+b", "a+b"],
     ["/v1/kv/%E2%82%AC", "€"],
     ["/v1/kv/€", "€"],
@@ -257,18 +257,27 @@ describe("conditions on writes", () => {
   });
 });
 
-test.each([
-  ["/v1/kv/a//b", "a/%2Fb."],
-  ["/v1/kv//a///b", "%2Fa/%2F%2Fb."],
-  ["/v1/kv/a/%2Fb", undefined],
-])("a write to %s warns of folded slashes with %s", async (path, advised) => {
-  const client = new TestClient();
-  const responses = [await client.put(path, "1"), await client.send("POST", `${path}/increment`)];
-  for (const response of [...responses, await client.delete(path)]) {
-    const { warning } = await response.json<{ warning?: string }>();
-    expect(warning?.split(" ").at(-1)).toBe(advised);
-  }
-});
+test.each(["a//b", "/a///b", "a//", "//"])(
+  "a path with the key %s is refused, and the advised one names that key",
+  async (key) => {
+    const client = new TestClient();
+    for (const [method, end] of [
+      ["GET", ""],
+      ["DELETE", ""],
+      ["POST", "/increment"],
+      ["PUT", ""],
+    ] as const) {
+      const { error } = await (await client.send(method, `/v1/kv/${key}${end}`)).json<{ error: { message: string } }>();
+      const [, advised] = /^Cloudflare may fold.* as (.*)\.$/.exec(error.message) ?? [];
+      const answer = await client.send(
+        end === "" ? "PUT" : method,
+        `/v1/kv/${advised}`,
+        end === "" ? { body: "1" } : {},
+      );
+      expect(await answer.json()).toMatchObject({ key });
+    }
+  },
+);
 
 test.each([
   ["application/x-www-form-urlencoded", "text", "text/plain; charset=utf-8"],

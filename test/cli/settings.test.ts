@@ -57,6 +57,7 @@ test("a stored token goes to its own server alone", () => {
 
 test("an address can be short", () => {
   expect(normalizeUrl("localhost:2379")).toBe("http://localhost:2379");
+  expect(normalizeUrl("a.example:2379")).toBe("https://a.example:2379");
   expect(normalizeUrl("https://a.example/raft/")).toBe("https://a.example/raft");
   expect(normalizeUrl("https://a.example/v1/")).toBe("https://a.example");
   expect(() => normalizeUrl("a.example:2379,b.example:2379")).toThrow("several addresses");

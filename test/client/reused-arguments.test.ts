@@ -41,7 +41,7 @@ test("a batch and a read of several keys return the results of the lists that th
 
 test("the later pages of a list have the span of the first", async () => {
   for (const key of ["a1", "a2", "b1"]) await raft.put(key, "1");
-  const options = { prefix: bytes("a"), limit: 1, reverse: false };
+  const options = { prefix: bytes("a"), pageSize: 1, reverse: false };
   const listing = raft.list(options);
   options.prefix.set(bytes("b"));
   options.reverse = true;

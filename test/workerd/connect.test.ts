@@ -1,7 +1,7 @@
 /** Tests `connect` with a binding, under Cloudflare's vitest plugin as an application's tests run. */
 
 import { exports } from "cloudflare:workers";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { Raft } from "../../src/binding/entrypoint.ts";
 import type { BindingProps } from "../../src/binding/session.ts";
 import { connect, RaftAdmin, RaftError } from "../../src/client/index.ts";
@@ -77,19 +77,13 @@ test("a public request that a Worker passes to the binding is refused", async ()
   expect(await response.json()).toMatchObject({ error: forbidden });
 });
 
-test("a missing revision warns once, and a missing bound deletes nothing", async () => {
-  using warned = vi.spyOn(console, "warn").mockReturnValue();
+test("a missing revision writes nothing, and a missing bound deletes nothing", async () => {
   const rpc = withProps({ group });
-  await raft.put("z/1", "1", { ifRevision: undefined as never, ifAbsent: true });
-  expect(warned).not.toHaveBeenCalled();
-  for (const value of ["2", "3"]) {
-    await raft.put("z/1", value, { ifRevision: undefined as never });
-    await rpc.put("z/1", value, { ifRevision: null as never });
+  await raft.put("z/1", "3", { ifRevision: undefined as never, ifAbsent: true });
+  await expect(raft.put("z/1", "4", { ifRevision: undefined as never })).rejects.toThrow("`ifRevision` is undefined");
+  for (const ifRevision of [undefined, null] as never[]) {
+    await expect(async () => await rpc.put("z/1", "4", { ifRevision })).rejects.toThrow("`ifRevision` is");
   }
-  expect(warned.mock.calls.flat()).toEqual([
-    expect.stringContaining("`ifRevision` is undefined"),
-    expect.stringContaining("`ifRevision` is null"),
-  ]);
   await expect(async () => await rpc.deleteMany({ start: "z/", end: undefined as never })).rejects.toThrow(/\bend\b/);
   expect(await raft.getText("z/1")).toBe("3");
 });

@@ -13,23 +13,23 @@ interface Narrowing {
   readonly without: string;
   /** If one of these options is set, it takes the place of the missing one. */
   readonly unless?: readonly string[];
-  /** Whether null is a value, as in an entry's `lease`, or the `mod_revision` of a missing key. */
-  readonly isNullable?: true;
+  /** Null or the empty text, if it is a value of this option. A missing key has null as its revision and its lease. */
+  readonly accepts?: null | "";
 }
 
 const narrowing: Readonly<Record<string, Narrowing>> = {
   ifRevision: {
     without: "write in any case. If the key must be absent, pass 0",
     unless: ["ifAbsent", "ifPresent"],
-    isNullable: true,
+    accepts: null,
   },
   if: { without: "run the operations in any case" },
-  prefix: { without: "use no prefix", unless: ["key"] },
+  prefix: { without: "use no prefix", unless: ["key"], accepts: "" },
   by: { without: "add 1" },
   min: { without: "set no lower bound" },
   max: { without: "set no upper bound" },
-  lease: { without: "use no lease of yours", unless: ["ttlMs", "expiresAt", "keepLease", "token"], isNullable: true },
-  group: { without: "use the default group" },
+  lease: { without: "use no lease of yours", unless: ["ttlMs", "expiresAt", "keepLease", "token"], accepts: null },
+  group: { without: "use the default group", accepts: "" },
   map: { without: "send the whole values" },
   only: { without: "restore all keys" },
   backup: { without: "restore the last backup", unless: ["time"] },
@@ -46,9 +46,13 @@ export const tokenLimits: Readonly<Record<string, Narrowing>> = {
 /** Returns the message for the first such option, or undefined if there is none. */
 export function missingValueIn(options: object, names = narrowing): string | undefined {
   const fields = options as Fields;
-  for (const [name, { without, unless = [], isNullable }] of Object.entries(names)) {
-    const isMissing = name in fields && (fields[name] === undefined || (fields[name] === null && !isNullable));
-    if (isMissing && !unless.some((other) => Boolean(fields[other]))) return missing(name, fields[name], without);
+  // As text, NaN would pass as a key, a bound or an idempotency key.
+  const failed = Object.keys(fields).find((name) => Number.isNaN(fields[name]));
+  if (failed !== undefined) return `\`${failed}\` is NaN. Check the computation that it comes from.`;
+  for (const [name, { without, unless = [], accepts }] of Object.entries(names)) {
+    const value = fields[name];
+    const isMissing = name in fields && (value === undefined || ((value ?? "") === "" && value !== accepts));
+    if (isMissing && !unless.some((other) => Boolean(fields[other]))) return missing(name, value, without);
   }
   return undefined;
 }
@@ -72,7 +76,11 @@ export function missing(name: string, value: unknown, without: string): string {
 
 /** Other stores have an option of this name, some in seconds and some in milliseconds. */
 export function ttlRefusal(ttl: unknown): string {
-  const seconds = Number(ttl);
-  const call = seconds > 0 ? `\`ttlMs: ${seconds * 1000}\` for ${seconds} seconds` : "`ttlMs: 60_000` for a minute";
-  return `Unknown option \`ttl\`. Use \`ttlMs\`, as in ${call}.`;
+  const count = Number(ttl) > 0 ? Number(ttl) : 60;
+  return `Unknown option \`ttl\`. Use \`ttlMs: ${count * 1000}\` for ${count} seconds, or \`ttlMs: ${count}\` for milliseconds.`;
+}
+
+/** The same for the amount of an increment, which is 1 only if the call has no such argument. */
+export function missingAmountIn(call: IArguments, position = 1): string | undefined {
+  return call.length > position ? missingValueIn({ by: call[position] as unknown }) : undefined;
 }

@@ -69,8 +69,8 @@ export class CollectionKeys {
   range({ prefix = "", start = "", end = "" }: Selection): { prefix: string; start?: string; end?: string } {
     return {
       prefix: this.#part(prefix),
-      ...(start !== "" && { start: this.#bound(start) }),
-      ...(end !== "" && { end: this.#bound(end) }),
+      ...(start !== "" && { start: this.#bound("`start`", start) }),
+      ...(end !== "" && { end: this.#bound("`end`", end) }),
     };
   }
 
@@ -96,10 +96,11 @@ export class CollectionKeys {
    * Returns the store's key for the `start` or `end` of a range. A numeric bound may have a fraction, as
    * `Date.now() / 1000` does. It is rounded up, which selects the same keys.
    */
-  #bound(given: unknown): string {
-    if (this.#type !== "number") return this.stored(given);
+  #bound(name: string, given: unknown): string {
+    if (this.#type !== "number" && (typeof given === "string" || Number.isFinite(given))) return this.stored(given);
+    if (this.#type !== "number") throw this.#refusal(name, `text, but is ${shown(given)}`);
     const number = Math.ceil(numberOf(given));
-    if (Number.isNaN(number)) throw this.#refusal("A bound", `a number, but is ${shown(given)}`);
+    if (Number.isNaN(number)) throw this.#refusal(name, `a number, but is ${shown(given)}`);
     return this.#prefix + sortable(Math.max(-beyondSafe, Math.min(number, beyondSafe)));
   }
 

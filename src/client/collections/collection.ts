@@ -247,9 +247,9 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       "~standard": { validate: (value) => tx.order.check(id, () => this.schema["~standard"].validate(value)) },
     });
     return {
-      get: (key) =>
+      get: (key, options?: unknown) =>
         tx.track(
-          tx.get(this.keys.stored(key)).then(async (entry) => {
+          tx.get(this.keys.stored(key), options).then(async (entry) => {
             if (entry === null) await this.refuseUnpadded(key, reader);
             return await this.read(entry);
           }),
@@ -278,8 +278,10 @@ export class Collection<Output, Input = Output, Key extends string | number = st
         };
         return tx.inOrder(this.keys.stored(key), update, true);
       },
-      delete: (key) =>
-        tx.inOrder(this.keys.stored(key), (id) => Promise.resolve(tx.writeNow(id, () => deletionOf(keyOf(id))))),
+      delete: (key, options?: unknown) =>
+        tx.inOrder(this.keys.stored(key), (id) =>
+          Promise.resolve(tx.writeNow(id, () => deletionOf(keyOf(id), options))),
+        ),
     };
   }
 

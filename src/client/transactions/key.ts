@@ -1,6 +1,7 @@
 /** Builds the conditions and operations of a transaction on one key. */
 
-import { checkArguments, checked } from "../base/arguments.ts";
+import { checkArguments, checked, refuse } from "../base/arguments.ts";
+import { missingAmountIn } from "../base/missing-values.ts";
 import type {
   Bytes,
   Compare,
@@ -77,6 +78,7 @@ export class Key {
 
   /** Returns an operation that adds `by`, by default 1, to a number. A missing key counts as 0. */
   increment(by: number | bigint = 1, limits: IncrementLimits = {}): IncrementOperation {
+    refuse(missingAmountIn(arguments, 0));
     return { increment: { ...checked(limits), key: this.name, by } };
   }
 }

@@ -46,9 +46,12 @@ test("a lease can be granted, renewed and listed with its keys, which are delete
   expect(await revision(app)).toBe(6);
 });
 
-test("a ttl in the body is not read, and the error says where it belongs", async () => {
+test("a ttl in the body is refused, and the error says where it belongs", async () => {
   const { body } = await new StoreApp().call("POST", "leases", '{"ttl":"30s"}');
-  expect(body).toMatchObject({ code: "invalid_parameter", message: expect.stringContaining("?ttl=30s") as string });
+  expect(body).toMatchObject({
+    code: "invalid_body",
+    message: expect.stringMatching(/ttl would be ignored.*query takes/) as string,
+  });
 });
 
 test("a client can choose an unused id, also a negative one or one beyond 2^53", async () => {

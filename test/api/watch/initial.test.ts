@@ -237,17 +237,13 @@ describe("a response for an EventSource", () => {
     },
   );
 
-  test("warns if an empty prefix selects a whole collection, but not if the prefix is left out", async () => {
-    const [warn, { raft }] = [vi.spyOn(console, "warn").mockReturnValue(), new Site()];
-    const notes = raft.collection("notes/", z.string());
+  test("refuses an empty prefix of a collection, and sends all of it if the prefix is left out", async () => {
+    const [request, notes] = [new Request("http://localhost/live"), new Site().raft.collection("notes/", z.string())];
     await notes.put("ada/1", "text");
-    for (const [warnings, options] of [{}, { prefix: "" }].entries()) {
-      const events = new EventReader(await watchResponse(new Request("http://localhost/live"), notes, options));
-      expect(await read(events, 2)).toEqual(["reset", "put ada/1 text"]);
-      expect(warn).toHaveBeenCalledTimes(warnings);
-      await events.cancel();
-    }
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining("empty prefix"));
+    await expect(watchResponse(request, notes, { prefix: "" })).rejects.toThrow("`prefix` is empty");
+    const events = new EventReader(await watchResponse(request, notes));
+    expect(await read(events, 2)).toEqual(["reset", "put ada/1 text"]);
+    await events.cancel();
   });
 
   test.each(["cancels the body", "aborts the request"])("closes its watch when the runtime %s", async (how) => {
@@ -293,6 +289,6 @@ describe("a response for an EventSource", () => {
   });
 
   test("throws for an empty prefix instead of sending all keys", async () => {
-    await expect(new Site().visit("", { prefix: "" })).rejects.toThrow("Use one of key, prefix");
+    await expect(new Site().visit("", { prefix: "" })).rejects.toThrow("`prefix` is empty");
   });
 });

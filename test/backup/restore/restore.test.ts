@@ -233,7 +233,7 @@ describe("a restore", () => {
       expect((await client.send("POST", rollBack, { body })).status).toBe(400);
     }
     for (const path of ["/v1/restore?into=copy", "/v1/backups"]) {
-      expect(await (await client.send("POST", path, { body: '{"reason":"x"}' })).json()).toHaveProperty("warning");
+      expect((await client.send("POST", path, { body: '{"reason":"x"}' })).status).toBe(400);
     }
     for (const query of ["&only=", "&only=a/&prefix="]) {
       expect(await client.post(rollBack + query)).toMatchObject({ error: { code: "invalid_parameter" } });

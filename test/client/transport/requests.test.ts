@@ -221,7 +221,7 @@ test("a Worker can connect while it starts", () => {
 test("what makes no sense is refused before it is sent, or by the server", async () => {
   const raft = clientOf([]);
   expect(await errorOf(raft.put("a", "1", { expiresAt: new Date(NaN) }))).toMatchObject({ code: "invalid_body" });
-  expect(await errorOf(raft.increment("a", NaN))).toMatchObject({ code: "invalid_body" });
+  expect(await errorOf(raft.increment("a", NaN))).toMatchObject({ code: "invalid_parameter" });
   expect(await errorOf(raft.putJson("a", undefined))).toMatchObject({ code: "invalid_body" });
   expect(await errorOf(raft.watch({ prefix: "" }))).toMatchObject({ code: "invalid_body" });
 });

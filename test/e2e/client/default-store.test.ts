@@ -20,8 +20,8 @@ async function scriptOf(exported: string, mode = "production"): Promise<string> 
       watch: () => raft.watch({ all: true }),
       stream: () => connect({ stream: true }).put("a", "1"),
       partition: () => connect({ partitions: 1 }).partition("a").get("a"),
-      binding: () => connect(env.MISSING).get("a"),
-      url: () => connect({ url: env.MISSING }).get("a"),
+      binding: async () => connect(env.MISSING).get("a"),
+      url: async () => connect({ url: env.MISSING }).get("a"),
       token: () => connect({ token: "reader" }).get("a"),
     };
     export default { fetch: async ({ url }) => new Response(await calls[url.split("/").pop()]().catch((error) => error.message)) };`;
@@ -68,12 +68,12 @@ test("a deployed Worker without a store names what is missing", async () => {
 test.each(["binding", "url", "token"])(
   "a %s without a store reaches neither the Worker's own nor localhost",
   async (call) => {
-    expect(await outcomeOf("shop", call)).toMatch(/^invalid_parameter: The binding or URL/);
+    expect(await outcomeOf("shop", call)).toMatch(/^invalid_parameter: .*`url`/);
   },
 );
 
 test("a Worker without a store calls the default address in development", async () => {
-  expect(await outcomeOf("developed", "binding")).toContain("reached: http://localhost:8787/v1/");
+  expect(await outcomeOf("developed", "put")).toContain("reached: http://localhost:8787/v1/");
   expect(await outcomeOf("developed", "partition")).toContain(
     "reached: http://localhost:8787/v1/groups/default._p1.0/",
   );

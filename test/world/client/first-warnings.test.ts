@@ -17,21 +17,28 @@ async function warningsOf(work: (raft: RaftClient) => Promise<void>): Promise<st
 }
 
 test.each([
-  [{ ttlMs: null }, "`ttlMs: null`", true],
-  [{ expiresAt: null }, "`expiresAt: null`", true],
+  [{ ttlMs: null }, "`ttlMs` is null", true],
+  [{ expiresAt: null }, "`expiresAt` is null", true],
   [{ ttlMs: Infinity }, null, false],
   [{ ttlMs: null, lease: null }, null, false],
   [{ ttlMs: undefined }, null, true],
-])("an update with %o has the warning %s, and keeps the TTL: %s", async (options, warning, isKept) => {
+])("an update with %o is refused for %s, and keeps the TTL: %s", async (options, refusal, isKept) => {
   for (const isInTransaction of [false, true]) {
     const warnings = await warningsOf(async (raft) => {
       const seats = raft.collection("seats/", z.string());
       await seats.put("A1", "held", { ttlMs: 600_000 });
-      if (isInTransaction) await raft.transaction((tx) => seats.in(tx).update("A1", () => "sold", options as never));
-      else await raft.update("seats/A1", () => "sold", options as never);
+      const update = isInTransaction
+        ? raft.transaction((tx) => seats.in(tx).update("A1", () => "sold", options as never))
+        : raft.update("seats/A1", () => "sold", options as never);
+      expect(
+        await update.then(
+          () => null,
+          (error: unknown) => /`.*?` is null/.exec(String(error))?.[0],
+        ),
+      ).toBe(refusal);
       expect((await seats.getTtl("A1")) !== Infinity).toBe(isKept);
     });
-    expect(warnings.map((sentence) => /`.*?`/.exec(sentence)?.[0])).toEqual(warning === null ? [] : [warning]);
+    expect(warnings).toEqual([]);
   }
 });
 

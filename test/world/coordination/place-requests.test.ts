@@ -129,12 +129,9 @@ test("once returns sums, entries and bytes to every caller, and ends the keys of
     }
   }));
 
-test("once warns of an empty name", () =>
+test("once refuses an empty name", () =>
   inProject({}, async (project) => {
-    const warn = vi.spyOn(console, "warn").mockReturnValue();
-    expect(await clientOf(project).once("", () => 1)).toBe(1);
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining("empty name"));
-    warn.mockRestore();
+    await expect(clientOf(project).once("", () => 1)).rejects.toMatchObject({ code: "invalid_name" });
   }));
 
 test.each([1, 2])("with %i slots, a waiter whose turn comes at its deadline works", (slots) =>
