@@ -151,7 +151,8 @@ export const outlines: readonly Outline[] = [
           "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/backup.md.",
         setup: clientSetup,
         sections: {
-          "Backups, exports and imports": "listBackups createBackup restore abandonRestores exportKeys importKeys",
+          "Backups, exports and imports":
+            "listBackups createBackup restore abandonRestores acceptEmpty exportKeys importKeys",
           "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject",
         },
       },

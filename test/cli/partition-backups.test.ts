@@ -297,14 +297,14 @@ describe("after an interrupted restore in a new deployment", () => {
 });
 
 test("backup --all-groups leaves out a group that awaits its restore", async () => {
-  // Fake nodes have no monitor, which keeps this finding.
+  // Fake nodes never ask the bucket.
   const served = fetch;
   vi.stubGlobal("fetch", async (address: string, init: RequestInit) => {
-    const response = await served(address, init);
-    if (!address.includes("/orders._p2.0/cluster")) return response;
-    return Response.json({ ...(await response.json<object>()), health: { findings: [{ code: "awaits_restore" }] } });
+    if (!address.includes("/orders._p2.0/backups")) return await served(address, init);
+    const error = { code: "awaits_restore", message: "orders._p2.0 has started empty.", ambiguous: false };
+    return Response.json({ error }, { status: 503 });
   });
-  expect(await raftctl("backup --all-groups")).toMatch(/left out, because its restore has not finished.*orders._p2.0/);
+  expect(await raftctl("backup --all-groups")).toMatch(/left out.*orders._p2.0/);
   expect((await bucket.list({ prefix: "orders._p2.0/" })).objects).toEqual([]);
   expect((await bucket.list({ prefix: "orders._p2.1/" })).objects).not.toEqual([]);
 });

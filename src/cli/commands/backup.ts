@@ -20,6 +20,7 @@ import { backupAt, type BackupFlags, keysOf, save, warnOfReceipts } from "./back
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
 import { inGroupsAndObjects, savingObjects } from "./each-object.ts";
 import { addPartitionsFlag, partitionsOf, refuseRevision, selectGroups } from "./named-groups.ts";
+import { addAcceptEmptyCommand } from "./accept-empty.ts";
 import { addRestoreCommand } from "./restore.ts";
 
 export function addBackupCommands(program: Command): void {
@@ -41,6 +42,7 @@ export function addBackupCommands(program: Command): void {
     else await saveNameToBucket(backup, flags);
   });
   addRestoreCommand(program);
+  addAcceptEmptyCommand(program);
 }
 
 function saveAllGroups(command: Command): Promise<void> {
@@ -48,25 +50,12 @@ function saveAllGroups(command: Command): Promise<void> {
   return inGroupsAndObjects(command, inGroups, savingObjects);
 }
 
-/**
- * Saves a group, unless health reports `awaits_restore`: the group is empty although it has a backup, as after the loss
- * of all its nodes. A backup of that state would become the newest one, and health would no longer report that the
- * group needs a restore.
- */
+/** Saves a group, unless it has started empty and awaits its restore. */
 async function saveUnlessAwaited(context: Context): Promise<void> {
-  const { connection, output } = context;
-  const status = await connection
-    .administer((admin) => admin.status())
-    .catch((error: unknown) => {
-      // Without a status the backup is attempted anyway, and its own error reports what is wrong.
-      if (error instanceof RaftError) return null;
-      throw error;
-    });
-  if (status?.health.findings.some(({ code }) => code === "awaits_restore") !== true) {
-    return await saveToBucket(context, true);
-  }
-  const advice = `Run \`raftctl restore --all-groups\`. To keep it as it is, run \`raftctl --group ${connection.group} backup\`.`;
-  output.note(`The group is left out, because its restore has not finished. ${advice}`, "red");
+  await saveToBucket(context, true).catch((error: unknown) => {
+    if (!(error instanceof RaftError) || error.code !== "awaits_restore") throw error;
+    context.output.note(`The group is left out. ${error.message}`, "red");
+  });
 }
 
 async function listName(command: Command, flags: BackupFlags): Promise<void> {
