@@ -296,6 +296,10 @@ describe("after an interrupted restore in a new deployment", () => {
   });
 });
 
+test("accept-empty changes nothing in groups that serve", async () => {
+  expect(await raftctl("accept-empty --all-groups")).toMatch(/_system serves already[^]*orders._p2.1 serves already/);
+});
+
 test("backup --all-groups leaves out a group that awaits its restore", async () => {
   // Fake nodes never ask the bucket.
   const served = fetch;
