@@ -59,7 +59,7 @@ describe("with an idempotency key", () => {
       await expect(raft.transaction((tx) => tx.put("a", "").then(() => new Map()), keyed)).rejects.toThrow("JSON");
       expect(await raft.transaction((tx) => tx.getText("a"), keyed)).toBeNull();
       expect(await raft.transaction(() => "second", keyed)).toBeNull();
-      await expect(raft.transaction(() => 1, { idempotencyKey: "" })).rejects.toThrow("1 to 256");
+      await expect(raft.transaction(() => 1, { idempotencyKey: "" })).rejects.toThrow("`idempotencyKey` must");
     }));
 
   test("tenants with prefixes keep their results apart", () =>
