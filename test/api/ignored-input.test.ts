@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { operations } from "../../src/api/openapi/document.ts";
-import { fieldNames, queryOf, type Schema } from "../../src/api/openapi/schema.ts";
+import { fieldNames, queryOf } from "../../src/api/openapi/schema.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { unknownNames } from "../support/unknown-names.ts";
@@ -44,7 +44,7 @@ describe.each(operations.filter(({ path }) => path !== "/healthz"))("$method $pa
   // In Node, a GET can't have a body. Other bodies than JSON are values or lines.
   if (method === "GET" || (body !== undefined && json === undefined)) return;
   test("refuses an unknown field of a body", async () => {
-    const law = fc.asyncProperty(unknownNames(fieldNames((json?.schema ?? {}) as Schema)), async (name) => {
+    const law = fc.asyncProperty(unknownNames(fieldNames(json?.schema ?? {})), async (name) => {
       expect(await refusalOf(method, path, JSON.stringify({ [name]: 1 }))).toContain(name);
     });
     await fc.assert(law, { numRuns: 8 });

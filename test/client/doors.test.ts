@@ -14,7 +14,7 @@ import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 import { loadClient } from "../released/nodes.ts";
 import { unknownNames } from "../support/unknown-names.ts";
-import { allDoors, callMethod, type Door, type Options, optionsWith } from "./doors.ts";
+import { allDoors, callMethod, type Door, type Options, optionsWith } from "./option-samples.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());
 
@@ -49,7 +49,7 @@ class Store {
       const { name, code, message } = error as client.RaftError;
       if (name !== "RaftError") throw error;
       if (!code.startsWith("invalid_")) return undefined;
-      expect([message, logs()]).toEqual([message, before]);
+      if (logs().join() !== before.join()) throw new Error("The refused call has written.", { cause: error });
       return message;
     }
   }

@@ -89,8 +89,9 @@ export async function watchResponse<Value>(
   const isEmpty = "prefix" in fields && fields.prefix === "";
   refuse(isEmpty ? missing("prefix", "", "send a whole collection") : missingValueIn(fields));
   const fixed = ["initial", "from", "after", "previous"].find((name) => name in fields);
-  if (fixed !== undefined)
+  if (fixed !== undefined) {
     throw invalid(`Unknown option \`${fixed}\`. The browser always gets the current entries first.`);
+  }
   const { map = (value: Value) => value, signal, ...watched } = fields;
   // Frameworks drop the body of such a response without canceling it.
   if (request.method === "HEAD" || request.signal.aborted) return new Response(null, { headers });

@@ -1,4 +1,4 @@
-/** Each method of the client with a sample of each of its options. The compiler checks that none is left out. */
+/** Each method of the client with a sample of each of its options, of which the compiler lets none be left out. */
 
 import { z } from "zod";
 import type * as Client from "../../src/client/index.ts";
