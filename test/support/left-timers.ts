@@ -1,4 +1,4 @@
-/** Ends the timers that a test file leaves behind. In a later file they would use its fake clock, and draw from its chance. */
+/** Ends the timers that a test file leaves behind, which would use the fake clock and the chance of a later file. */
 
 import { afterAll } from "vitest";
 import { endLeftTimers } from "./real-timers.ts";
