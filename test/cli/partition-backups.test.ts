@@ -157,7 +157,7 @@ test("an ordinary group that has keys takes the file, and the partitions of its 
   expect(await pairsOf("copy")).toEqual(saved);
   expect(await raftctl(`${backup} --prefix b --yes`)).toContain("partitions was not replaced");
   expect(await raftctl(`${backup} --revision 2`)).toContain("not in this backup");
-  expect(await raftctl(`${backup} --partitions 2`)).toContain("1 key saved");
+  expect(await raftctl(`${backup} --partitions 2 --yes`)).toContain("1 key saved");
   expect(await raftctl(`${backup} --partitions 3`, 2)).toContain("is 2, not 3");
 });
 
