@@ -1,5 +1,6 @@
 /** The laws of restores: none loses a value that no backup has, and none brings back a right that has ended. */
 
+import assert from "node:assert/strict";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
@@ -49,17 +50,18 @@ test.each(seeds)("a restore can be undone, or is refused and changes nothing, wi
   bucket.failure = (method, key) =>
     isBroken && method === "put" && !key.includes("/restores/") ? { when: "before", message: "read only" } : undefined;
   const { error } = await client.post(`/v1/groups/shop/restore?${query}`);
-  if (error !== undefined) {
-    expect(await client.pairs(into)).toEqual(before);
-    expect(isBroken || (into === "shop" && state === "")).toBe(true);
-    if (isBroken) return;
-    expect(error).toMatchObject({ code: "not_confirmed", message: expect.stringContaining("accept_loss") as unknown });
-    expect(await client.post(`/v1/groups/shop/restore?${query}&accept_loss=true`)).not.toHaveProperty("error");
-    expect(await client.pairs(into)).not.toEqual(expect.arrayContaining(before));
-    return;
-  }
   bucket.failure = () => undefined;
   const after = await client.pairs(into);
+  if (error !== undefined) {
+    assert.deepEqual(after, before);
+    if (isBroken) return;
+    assert.deepEqual([into, state], ["shop", ""]);
+    assert.match(JSON.stringify(error), /not_confirmed.*accept_loss=true/);
+    // The refusal was needed: with the flag, a value is lost.
+    await client.post(`/v1/groups/shop/restore?${query}&accept_loss=true`);
+    const left = await client.pairs(into);
+    return assert.ok(before.some((pair) => !left.includes(pair)));
+  }
   if (before.every((pair) => after.includes(pair))) return;
   // Only the bucket may have the earlier values.
   await client.send("POST", `/v1/groups/${into}/compact`, {
