@@ -24,7 +24,7 @@ export class JsonText {
  */
 const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Matches each number that parsing rounds. A match inside a string is harmless. */
-const longNumber = /\d[\d.]{15}|\de[+-]?\d{3}/i;
+const longNumber = /(?:^|[:,[\s])-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
 
 /** Parses valid JSON. A number that would be written differently, such as `1.10` or a 64-bit id, becomes a `JsonText`. */
 export function parseExactly(text: string): unknown {
@@ -65,8 +65,15 @@ function significant(token: string): string {
 /** Like `JSON.stringify`, for JSON that has `JsonText` in it. */
 export function exactText(json: unknown): string {
   if (json instanceof JsonText) return json.text;
-  if (typeof json !== "object" || json === null) return JSON.stringify(json);
+  if (!hasText(json)) return JSON.stringify(json);
   if (Array.isArray(json)) return `[${json.map(exactText).join()}]`;
   const fields = Object.entries(json).filter(([, one]) => one !== undefined);
   return `{${fields.map(([name, one]) => `${JSON.stringify(name)}:${exactText(one)}`).join()}}`;
+}
+
+function hasText(json: unknown): json is object {
+  if (typeof json !== "object" || json === null) return false;
+  if (Array.isArray(json)) return json.some(hasText);
+  for (const name in json) if (hasText((json as Record<string, unknown>)[name])) return true;
+  return json instanceof JsonText;
 }

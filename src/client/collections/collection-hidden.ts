@@ -86,7 +86,7 @@ export class HiddenFields {
   #markField(target: Fields, owner: Fields, name: string, read: unknown, stored: unknown, path: Path): unknown {
     const shown = fieldOf(owner, name);
     if (this.#canSplit(read, shown, stored, name)) return this.#mark(read, shown, stored, path);
-    const isLoss = hides(shown, stored);
+    const isLoss = hides(shown, stored, true);
     const field = { path, name, owner, read, shown, stored, isLoss };
     if (stored === undefined) {
       // The whole value is written in any case, so its own fields get their defaults.
@@ -123,8 +123,9 @@ export class HiddenFields {
       setField(copy, name, isSame ? one : this.#markField(copy, owner, name, one, json, [...path, name]));
     }
     for (const name of Object.keys(old)) {
-      if (!Object.hasOwn(read, name))
+      if (!Object.hasOwn(read, name)) {
         this.#markField(copy, owner, name, undefined, fieldOf(old, name), [...path, name]);
+      }
     }
     this.#originals.set(copy, owner);
     return copy;
@@ -142,7 +143,7 @@ export class HiddenFields {
     return stored.every(
       (one, at) =>
         this.#canSplit(read[at], shown[at], one, name) ||
-        (!Array.isArray(one) && !hides(shown[at], one) && !this.#isAmbiguous(one, name)),
+        (!Array.isArray(one) && !hides(shown[at], one, true) && !this.#isAmbiguous(one, name)),
     );
   }
 
@@ -157,8 +158,7 @@ export class HiddenFields {
 
   /** Whether no object in a value comes from the argument. */
   #isNew(value: unknown): boolean {
-    if (isRecord(value) && this.#isKnown(value)) return false;
-    return !(isRecord(value) || Array.isArray(value)) || Object.values(value).every((one) => this.#isNew(one));
+    return !isObject(value) || (!this.#isKnown(value) && partsOf(value).every((one) => this.#isNew(one)));
   }
 
   /**
@@ -173,8 +173,8 @@ export class HiddenFields {
     const strangers: Stranger[] = [];
     /** The JSON of the largest parts that consist only of strangers. */
     const wholes: Fields[] = [];
-    /** The fields that have no mark in the result, but keep their place because the key identifies the whole value. */
-    const staying: Hidden[] = [];
+    /** The names of the unchanged fields that are copies without marks. Undefined stands for the whole value. */
+    const unchanged = new Set<PropertyKey | undefined>();
     const carry = (field: Hidden, given: unknown, made: unknown, to: Path): void => {
       carried.add(field);
       const isSame = isEqual(made, field.shown);
@@ -185,24 +185,21 @@ export class HiddenFields {
     const visit = (given: unknown, made: unknown, path: Path, isInNew = false): void => {
       if (!isObject(given)) return;
       if (this.#isUnchangedCopy(given, made, path)) {
-        const isWithin = ({ path: at }: Hidden) => at.length > path.length && path.every((name) => name === at[0]);
-        for (const field of this.#all) if (isWithin(field)) staying.push(field);
+        unchanged.add(path[0]);
       } else if (Array.isArray(given) && Array.isArray(made) && !rearranged.has(made)) {
         for (const [at, one] of given.entries()) visit(one, made[at], [...path, at], isInNew);
-      } else if (isRecord(given) && isRecord(made)) {
+      } else if (!Array.isArray(given) && isRecord(made)) {
         const marks = this.#marksOf(given);
         const missing = this.#missing.get(this.#originals.get(given) ?? marks[0]?.owner) ?? [];
         for (const field of [...marks, ...missing]) {
           carry(field, fieldOf(given, field.name), fieldOf(made, field.name), [...path, field.name]);
         }
-        if (marks.length === 0 && !this.#originals.has(given)) {
-          strangers.push({ json: made, path });
-          if (path.length === 0) for (const field of this.#all) if (isOfWhole(field)) staying.push(field);
-        }
+        if (marks.length === 0 && !this.#originals.has(given)) strangers.push({ json: made, path });
         const isNew = isInNew || (path.length > 0 && this.#isNew(given));
         if (isNew && !isInNew) wholes.push(made);
         for (const name of Object.keys(given)) {
-          if (isObject(given[name])) visit(given[name], fieldOf(made, name), [...path, name], isNew);
+          const one = fieldOf(given, name);
+          if (isObject(one)) visit(one, fieldOf(made, name), [...path, name], isNew);
         }
       } else {
         // The schema has moved, converted or stripped these objects, so their hidden fields have no place.
@@ -219,7 +216,11 @@ export class HiddenFields {
     };
     for (const field of this.#all) if (field.path.length === 0) carry(field, result, json, []);
     visit(result, json, []);
-    for (const field of staying) {
+    // The key identifies the whole value, so its own fields and its unchanged ones need no marks.
+    const isWholeNew = strangers[0]?.path.length === 0;
+    const stays = ({ path }: Hidden): boolean =>
+      path.length > 0 && (unchanged.has(undefined) || (path.length === 1 ? isWholeNew : unchanged.has(path[0])));
+    for (const field of this.#all.filter(stays)) {
       // The original has moved elsewhere, so the object in its place may be its clone or a new one.
       if (field.isLoss && carried.has(field)) this.#refuse(field.path, "copy");
       carry(field, fieldAt(result, field.path), fieldAt(json, field.path), field.path);
@@ -272,21 +273,17 @@ interface Stranger {
   readonly path: Path;
 }
 
-function isOfWhole({ path }: Hidden): boolean {
-  return path.length === 1;
-}
-
-/** Whether the stored JSON has anything that the shown JSON lacks. Defaults, digits and order do not count. */
-function hides(shown: unknown, stored: unknown): boolean {
+/** Whether the stored JSON has anything that the shown value lacks. Defaults and digits do not count. */
+export function hides(shown: unknown, stored: unknown, inAnyOrder = false): boolean {
   if (stored === shown || stored === undefined) return false;
   if (stored instanceof JsonText) return shown !== Number(stored.text);
   if (isRecord(shown) && isRecord(stored)) {
-    return Object.keys(stored).some((name) => hides(fieldOf(shown, name), stored[name]));
+    return Object.keys(stored).some((name) => hides(fieldOf(shown, name), stored[name], inAnyOrder));
   }
   if (!Array.isArray(shown) || !Array.isArray(stored) || shown.length < stored.length) return true;
-  if (!stored.some((one, at) => hides(shown[at], one))) return false;
+  if (!stored.some((one, at) => hides(shown[at], one, inAnyOrder))) return false;
   const elements = (list: unknown[]): string => list.map(sortedText).sort().join();
-  return elements(shown) !== elements(stored);
+  return !inAnyOrder || elements(shown) !== elements(stored);
 }
 
 /** A new text or number replaces the stored one. But it is unknown what should remain of a list that was shown in part. */
@@ -308,6 +305,11 @@ function sortedText(json: unknown): string {
 
 function objectsIn(value: unknown, found: Fields[] = []): Fields[] {
   if (isRecord(value)) found.push(value);
-  if (isRecord(value) || Array.isArray(value)) for (const one of Object.values(value)) objectsIn(one, found);
+  if (isObject(value)) for (const one of partsOf(value)) objectsIn(one, found);
   return found;
+}
+
+function partsOf(value: object): unknown[] {
+  if (value instanceof Set || value instanceof Map) return [...(value as Iterable<unknown>)];
+  return !isRecord(value) && "toJSON" in value ? [] : Object.values(value);
 }

@@ -8,7 +8,11 @@
 import { copyOf, fieldAt, fieldOf, isRecord, lossyText, type Path, prefixesOf } from "./collection-paths.ts";
 import type { KeySchema } from "./collection-schema.ts";
 
-/** Returns the arrays of `shown` whose elements may be in other places than those of `given`. */
+/**
+ * Returns the arrays of `shown` whose elements may be in other places than those of `given`.
+ *
+ * @param sample an input that the schema accepts, and its output, which have those arrays at the same paths
+ */
 export async function rearranged(
   schema: KeySchema,
   given: unknown,
@@ -18,7 +22,7 @@ export async function rearranged(
   const found = new Set<unknown>();
   let suspects: Path[] = [];
   const visit = (input: unknown, output: unknown, path: Path, isCleared = false): void => {
-    if (isRecord(input) && isRecord(output)) {
+    if (isRecord(output)) {
       for (const name of Object.keys(output)) {
         if (typeof output[name] === "object") visit(fieldOf(input, name), output[name], [...path, name]);
       }

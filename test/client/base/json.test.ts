@@ -76,10 +76,10 @@ test.each(Object.entries(doors))(
       sum: 7n,
     };
     const json = { at: new Date(0).toJSON(), url: "https://a.test/", tags: ["x"], price: { cents: 999 }, sum: "7" };
-    await write(raft, value as never);
+    const result = await write(raft, value as never);
     const entry = await raft.get("a");
-    expect(entry).not.toBeNull();
-    if (name !== "a receipt") expect(name.includes("metadata") ? entry?.metadata : entry?.json()).toEqual(json);
+    const kept = name.includes("metadata") ? entry?.metadata : name === "a receipt" ? result : entry?.json();
+    expect(kept).toEqual(json);
   },
 );
 

@@ -180,11 +180,11 @@ interface Law {
 }
 
 /** A card of which no schema hides anything. Its numbers still have their digits. */
-const visible = ({ hidden: _, box, ...card }: Any) => ({
+const visible = ({ hidden: _hidden, box, ...card }: Any) => ({
   ...card,
   name: card.name.trim(),
   color: card.color.replace("blue", "red"),
-  ...(box && { box: { size: box.size } }),
+  ...(box !== undefined && { box: { size: box.size } }),
 });
 
 /** The oracle is the same function, applied to the stored JSON. */
@@ -212,8 +212,9 @@ async function expectLaw(law: Law, schema: StandardSchema, settle = (list: Any[]
         done: all.slice(open.length),
         ...(hides && { hidden: "#1e3" }),
       });
-      if (law.hasFields)
+      if (law.hasFields) {
         Object.assign(stored, { pinned: stored.done.pop() ?? null, live: stored.done.pop() ?? null, orders: [] });
+      }
       const result = await updated(schema, stored, change).catch((error: unknown) => {
         if (!hides || law.isCertain || !hasCode(error, "hidden_data")) throw error;
       });
@@ -291,6 +292,10 @@ const [tea, jam] = [
 const plans = z.array(z.enum(["free", "pro"]).catch("free"));
 const [long, nextLong] = ["#1234567890123456789", "#1234567890123456790"];
 const node: z.ZodType = z.object({ sku: z.string(), count: z.number(), inner: z.lazy(() => node).optional() });
+class Item {
+  sku = "x";
+  count = 1;
+}
 type Case = [string, StandardSchema, unknown, (value: Any) => unknown];
 
 test.each<Case>([
@@ -298,6 +303,7 @@ test.each<Case>([
   ["copies an element after an assignment", items, [tea], ([one]) => [{ ...Object.assign(one, { count: 5 }) }]],
   ["swaps elements that read alike", items, [tea, { ...tea, note: 2 }], (all) => all.toReversed()],
   ["copies one of two elements that read alike", items, [tea, { ...tea, note: 2 }], ([, one]) => [{ ...one }]],
+  ["assigns an element to an instance", items, [tea], ([one]) => [Object.assign(new Item(), one, { count: 5 })]],
   ["merges two elements", items, [{ ...tea, more: 1 }, jam], ([one, other]) => [{ ...one, ...other }]],
   [
     "spreads the cells of nested arrays",
@@ -349,6 +355,14 @@ test.each<Case>([
 
 test.each<[...Case, field: string]>([
   ["changes a clone of an element", items, [tea], (all) => structuredClone(all).map(counted), "[0].note"],
+  ["replaces an element with an instance", items, [tea], () => [new Item()], "[0].note"],
+  [
+    "moves an element into a set",
+    z.object({ open: items, done: items.transform((all) => new Set(all)) }),
+    { open: [tea], done: [] },
+    ({ open }) => ({ open: [], done: new Set(open) }),
+    "open[0].note",
+  ],
   ["puts a clone beside its original", items, [tea], ([one]) => [one, structuredClone(one)], "[0].note"],
   [
     "clones one of two equal elements, and repeats the other",
