@@ -176,6 +176,7 @@ const ofAdmin: Table<RaftAdmin> = {
     { into: "copy" },
   ],
   abandonRestores: [[], call],
+  acceptEmpty: [[], call],
   exportKeys: [[], { ...call, prefix: "a", revision: 1 }],
   importKeys: [
     ['{"key":"a","value":"1"}'],

@@ -8,7 +8,7 @@ import { asRequest } from "../support/wait-order.ts";
 
 export class TestWorker {
   readonly nodes: FakeNamespace;
-  private readonly env: Env;
+  readonly env: Env;
   private readonly app = createApp();
 
   constructor(nodes = new FakeNamespace(), env: Partial<Env> = {}) {
