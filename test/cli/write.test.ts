@@ -50,8 +50,9 @@ test.each([
 ])("a script's %s is refused", async (line, refused) => {
   const counted = { succeeded: true, revision: 9, results: [{ get: { items: [], count: 3, more: false } }] };
   await expect(run(line, counted, deleted)).rejects.toThrow(refused);
-  for (const flag of ["--yes", "--range"])
+  for (const flag of ["--yes", "--range"]) {
     expect((await run(`${line} ${flag}`, deleted)).printed).toEqual(["1 key deleted"]);
+  }
 });
 
 test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single key", async (name) => {

@@ -138,7 +138,7 @@ const token = "0123456789abcdef";
 const disconnect = { ...call, disconnect: true };
 const force = { ...call, force: true };
 const paging = { ...call, limit: 1, cursor: null };
-const load = { ...write, prefix: "p/", if_absent: true, dry_run: true, lease_ttl: "1h" };
+const load = { ...write, prefix: "p/", if_absent: true, dry_run: true, lease_ttl: "1h", revive_tokens: true };
 const time = "2020-01-01T00:00:00Z";
 
 const ofAdmin: Table<RaftAdmin> = {
@@ -172,7 +172,17 @@ const ofAdmin: Table<RaftAdmin> = {
   createBackup: [[], call],
   restore: [
     [],
-    { ...load, into: "copy", time, revision: 2, only: "a", exact: true, allow_empty: true, former: true },
+    {
+      ...load,
+      into: "copy",
+      time,
+      revision: 2,
+      only: "a",
+      exact: true,
+      allow_empty: true,
+      accept_loss: true,
+      former: true,
+    },
     { into: "copy" },
   ],
   abandonRestores: [[], call],

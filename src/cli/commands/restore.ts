@@ -427,9 +427,9 @@ async function restoreParts(
   targets: readonly string[],
 ): Promise<void> {
   const { dryRun: isPreview = false } = flags;
-  let overwritten = 0;
+  const checked = { overwritten: 0 };
   for (const dryRun of isPreview ? [true] : [true, false]) {
-    if (!dryRun) await confirmOverwriting(overwritten, flags, contextOf(command, flags.into));
+    if (!dryRun) await confirmOverwriting(checked.overwritten, flags, contextOf(command, flags.into));
     await forEachPartition(
       command,
       targets,
@@ -442,7 +442,7 @@ async function restoreParts(
           ...(dryRun ? { precedesWrite: !isPreview } : { yes: true }),
         };
         const result = await parts.get(index)?.((part) => restoreFromFile(part, id, own, context));
-        overwritten += result?.overwritten ?? 0;
+        checked.overwritten += result?.overwritten ?? 0;
         if (result !== undefined && dryRun === isPreview) await reportRestore(result, flags, context, true);
       },
     );

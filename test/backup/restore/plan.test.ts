@@ -36,7 +36,18 @@ async function backedUp() {
   await save("a");
   await save("b");
   const plan = (given: Partial<RestoreRequest>) =>
-    planRestore(cluster, { from, into, wanted: {}, choices, former: undefined, once: null, identity: [], ...given });
+    planRestore(cluster, {
+      from,
+      into,
+      wanted: {},
+      choices,
+      former: false,
+      acceptsLoss: false,
+      revivesTokens: false,
+      once: null,
+      identity: [],
+      ...given,
+    });
   return { from, save, plan, callsToTarget: () => nodes.calls.filter(({ group }) => group === "copy") };
 }
 
