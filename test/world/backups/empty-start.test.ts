@@ -15,8 +15,8 @@ const put = (world: World, group: string, body = "new"): Promise<Reply> =>
   world.ask("weur", "PUT", `groups/${group}/kv/a`, { body });
 
 async function findingsOf(world: World): Promise<string[]> {
-  const { json } = await world.ask("weur", "GET", "deployment/health?timeout=60s");
-  return (json as { findings: { group?: string; code: string }[] }).findings.map(
+  const reply = await world.ask("weur", "GET", "deployment/health?timeout=60s");
+  return (reply.json as { findings: { group?: string; code: string }[] }).findings.map(
     ({ group, code }) => `${group} ${code}`,
   );
 }
@@ -33,10 +33,10 @@ function lostDeployment(): Promise<{ readonly bucket: FakeBucket; readonly token
   const bucket = new FakeBucket();
   return inProject({ vars: { ...byUse, RAFT_BACKUPS: bucket.binding } }, async (old) => {
     for (const group of groups) await put(old, group, "real");
-    const { json } = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer"}' });
+    const created = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer"}' });
     await old.sleep(5000);
     expect(await old.trigger()).toBeNull();
-    return { bucket, token: (json as { token: string }).token, nowMs: old.nowMs };
+    return { bucket, token: (created.json as { token: string }).token, nowMs: old.nowMs };
   });
 }
 
@@ -69,6 +69,7 @@ test.each(Array.from({ length: isLong ? 30 : 2 }, (_, at) => at + 1))(
     await inNewDeployment(
       async (world, _, token) => {
         const state = { isRestored: false, refused: 0 };
+        const seen = new Set(["real"]);
         const application = async (): Promise<void> => {
           for (; !state.isRestored; await world.sleep(random.next() * 150)) {
             const [[method, path, body], group] = [random.pick(calls), random.pick(groups)];
@@ -78,8 +79,8 @@ test.each(Array.from({ length: isLong ? 30 : 2 }, (_, at) => at + 1))(
               ...(body && { body }),
             });
             if (codeOf(reply) === "awaits_restore") state.refused += 1;
-            else expect([reply.status < 300, reply.text]).toEqual([true, reply.text]);
-            if (reply.status < 300) expect((await world.ask("weur", "GET", `groups/${group}/kv/a`)).text).toBe("real");
+            else if (reply.status >= 300) throw new Error(reply.text);
+            else seen.add((await world.ask("weur", "GET", `groups/${group}/kv/a`)).text);
             if (random.chance(0.05)) await (random.chance(0.5) ? world.trigger() : world.sleep(11_000));
           }
         };
@@ -93,7 +94,7 @@ test.each(Array.from({ length: isLong ? 30 : 2 }, (_, at) => at + 1))(
           }
         };
         await Promise.all([application(), application(), administrator().finally(() => (state.isRestored = true))]);
-        expect(state.refused).toBeGreaterThan(0);
+        expect([state.refused > 0, [...seen]]).toEqual([true, ["real"]]);
         const headers = { authorization: `Bearer ${token}` };
         expect((await world.ask("weur", "GET", "kv/a", { headers })).text).toBe("real");
         expect([await world.trigger(), await findingsOf(world)]).toEqual([null, []]);
