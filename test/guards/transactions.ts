@@ -6,6 +6,7 @@ export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
 const [order, waits] = ["client/transactions/call-order", "client/transactions/waits"];
+const outside = "client/transactions/outside-reads";
 const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "kv/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -20,9 +21,11 @@ export const guards: Readonly<Record<string, Guard>> = {
   "read in flight": ["transaction", "&& this.writes.size > 0", "&& false", whole, "forgotten"],
   "late write": ["transaction", "settlingTicks = 64", "settlingTicks = 0", whole, "forgotten"],
   "hidden NaN": ["transaction", '"field" in error.facts', "false", whole, "JSON lacks"],
-  "order of calls": ["call-order", "this.#queues.has(id) &&", "false &&", order, "one by one"],
-  "read behind the program": ["call-order", "of this.#reads) run()", "of this.#reads) void run", waits, "commits all"],
-  "read behind a request": ["call-order", "this.#work.add(work);", "", waits, "only requests"],
+  "order of calls": ["call-order", "this.#queues.has(id) ?", "false ?", order, "one by one"],
+  "own read of an update": ["call-order", "this.#running.includes(id)", "false", order, "first await"],
+  "name of a circular wait": ["optimistic", '!("key" in error.facts)', "true", waits, "after a lost conflict"],
+  "read through the client": ["transaction", "guards.length > 0", "false", outside, "one by one"],
+  "reads of other code": ["optimistic", "losses % 2 === 0", "true", outside, "polls"],
   "shared reads": ["transaction", "ids.length === maxOperations", "ids.length === 1", whole, "begin together"],
   skip: ["update", "value === skip ||", "", whole, "can skip"],
   priority: ["priority", "lossesBeforePriority = 2", "lossesBeforePriority = 99", hot, "distant"],

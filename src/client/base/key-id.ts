@@ -8,10 +8,16 @@
 import { decodeHex, encodeHex } from "../../bytes/hex.ts";
 import { checkArguments } from "./arguments.ts";
 import { bytesOf } from "./bytes.ts";
-import type { Bytes } from "./types.ts";
+import type { Bytes, ListOptions } from "./types.ts";
 
 /** A key in hexadecimal digits, which sort as its bytes do. */
 export type KeyId = string;
+
+/** The keys from one id up to another, which is excluded. */
+export type KeyRange = readonly [from: KeyId, to: KeyId];
+
+/** A `KeyId` that sorts after every key, because those consist of hexadecimal digits. */
+export const endOfKeys = "g";
 
 export function idOf(key: Bytes): KeyId {
   checkArguments({ key });
@@ -20,6 +26,20 @@ export function idOf(key: Bytes): KeyId {
 
 export function keyOf(id: KeyId): Uint8Array {
   return decodeHex(id);
+}
+
+/** The keys with the prefix that lie between the bounds. */
+export function rangeOf({
+  prefix = "",
+  start = "",
+  end = "",
+}: Pick<ListOptions, "prefix" | "start" | "end">): KeyRange {
+  const bytes = keyOf(idOf(prefix));
+  const last = bytes.findLastIndex((byte) => byte < 255);
+  const afterPrefix = encodeHex(bytes.slice(0, last + 1).map((byte, at) => (at === last ? byte + 1 : byte)));
+  const [, from = ""] = [idOf(prefix), idOf(start) || "00"].toSorted();
+  const [to = ""] = [afterPrefix || endOfKeys, idOf(end) || endOfKeys].toSorted();
+  return [from, to];
 }
 
 /**

@@ -10,7 +10,7 @@ export function isUpload(value: unknown): value is Upload {
 }
 
 /** Throws `too_large` as soon as it knows that the value exceeds the limit, and leaves the rest unread. */
-export async function readUpload(upload: Upload, onChunk?: () => void): Promise<ArrayBuffer> {
+export async function readUpload(upload: Upload): Promise<ArrayBuffer> {
   if (upload instanceof Blob) {
     checkValueBytes(upload.size);
     return await upload.arrayBuffer();
@@ -24,7 +24,6 @@ export async function readUpload(upload: Upload, onChunk?: () => void): Promise<
       if (!isBytes(value)) throw new RaftError("invalid_body", "The chunks of a stream must be bytes.");
       checkValueBytes((bytes += lengthOf(value)));
       chunks.push(bytesOf(value) as Uint8Array<ArrayBuffer>);
-      onChunk?.();
     }
   } catch (error) {
     // For the body of a cloned request, this promise waits until the other copy has ended too.
@@ -58,8 +57,8 @@ const kept = new WeakMap<Upload, Promise<ArrayBuffer>>();
  * Like `readUpload`, for the function of a transaction, which may run again. A stream can be read only once, so its
  * bytes are cached for as long as the stream exists.
  */
-export function readKeptUpload(upload: Upload, onChunk: () => void): Promise<ArrayBuffer> {
-  const bytes = kept.get(upload) ?? readUpload(upload, onChunk);
+export function readKeptUpload(upload: Upload): Promise<ArrayBuffer> {
+  const bytes = kept.get(upload) ?? readUpload(upload);
   if (upload instanceof ReadableStream) kept.set(upload, bytes);
   return bytes;
 }

@@ -19,7 +19,7 @@ import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
 import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
-import { deletionOf, jsonDraftOf, withSum } from "../transactions/drafts.ts";
+import { jsonDraftOf, withSum } from "../transactions/drafts.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
 import {
@@ -244,7 +244,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     };
     const reader: Reader = (stored) => tx.get(stored);
     const schemaIn = (id: KeyId): StandardSchema => ({
-      "~standard": { validate: (value) => tx.order.check(id, () => this.schema["~standard"].validate(value)) },
+      "~standard": { validate: (value) => tx.order.during(id, () => this.schema["~standard"].validate(value)) },
     });
     return {
       get: (key, options?: unknown) =>
@@ -271,17 +271,14 @@ export class Collection<Output, Input = Output, Key extends string | number = st
             updateEntry,
             reader,
             key,
-            (value) => tx.order.during(() => modify(value)),
+            (value) => tx.order.during(id, () => modify(value)),
             given,
             schemaIn(id),
           );
         };
-        return tx.inOrder(this.keys.stored(key), update, true);
+        return tx.inOrder(this.keys.stored(key), update);
       },
-      delete: (key, options?: unknown) =>
-        tx.inOrder(this.keys.stored(key), (id) =>
-          Promise.resolve(tx.writeNow(id, () => deletionOf(keyOf(id), options))),
-        ),
+      delete: async (key, options?: unknown) => await tx.delete(this.keys.stored(key), options),
     };
   }
 

@@ -12,23 +12,52 @@ const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, i
 const raft = connect("http://localhost:8787", { fetch });
 
 const writes = ["text", "bytes", "blob", "stream", "json", "typed put"] as const;
-const kinds = [...writes, "delete", "typed delete", "increment", "update", "get", "typed get", "list"] as const;
+const slowWrites = ["slow update", "slow schema", "slow stream", "reading update"] as const;
+const kinds = [
+  ...writes,
+  ...slowWrites,
+  "delete",
+  "typed delete",
+  "increment",
+  "update",
+  "get",
+  "typed get",
+  "list",
+] as const;
 const call = fc.record({
   kind: fc.constantFrom(...kinds),
   name: fc.constantFrom("a", "b"),
   number: fc.nat(99),
   /** The ticks that pass before the next call. */
   ticks: fc.oneof(fc.constant(0), fc.nat(12)),
+  /** The turns of the event loop before the next call, and those for which a slow write waits. */
+  turns: fc.constantFrom(0, 0, 1, 4),
+  slowTurns: fc.constantFrom(1, 8),
 });
 type Call = typeof call extends fc.Arbitrary<infer Value> ? Value : never;
 
 const byName = (entries: readonly ClientEntry[]) =>
   Object.fromEntries(entries.map((entry) => [entry.key.slice(-1), entry.json()] as const));
 
-function make(tx: Transaction, prefix: string, { kind, name, number }: Call): Promise<unknown> {
+async function wait(turns: number): Promise<true> {
+  for (let turn = 0; turn < turns; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+  return true;
+}
+
+function make(tx: Transaction, prefix: string, { kind, name, number, slowTurns }: Call): Promise<unknown> {
   const [key, text, typed] = [prefix + name, String(number), raft.collection(prefix, z.number()).in(tx)];
   const buffer = new TextEncoder().encode(text);
+  const pull = async (stream: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    await wait(slowTurns);
+    stream.enqueue(new TextEncoder().encode(text));
+    stream.close();
+  };
+  const checked = z.number().refine(() => wait(slowTurns));
   const made = {
+    "slow update": () => typed.update(name, (value = 0) => wait(slowTurns).then(() => 2 * value + 1)),
+    "reading update": () => typed.update(name, async () => 2 * ((await typed.get(name)) ?? 0) + 1),
+    "slow schema": () => raft.collection(prefix, checked).in(tx).put(name, number),
+    "slow stream": () => tx.put(key, new ReadableStream({ pull })),
     text: () => tx.put(key, text),
     bytes: () => tx.put(key, buffer),
     blob: () => tx.put(key, new Blob([text])),
@@ -51,13 +80,13 @@ function make(tx: Transaction, prefix: string, { kind, name, number }: Call): Pr
 function model(state: Record<string, number>, { kind, name, number }: Call): unknown {
   if (kind === "list") return { ...state };
   if (kind.endsWith("get")) return state[name] ?? null;
-  if (kind === "update") return (state[name] = 2 * (state[name] ?? 0) + 1);
+  if (kind.endsWith("update")) return (state[name] = 2 * (state[name] ?? 0) + 1);
   if (kind.endsWith("delete")) Reflect.deleteProperty(state, name);
   else state[name] = kind === "increment" ? (state[name] ?? 0) + number : number;
   return undefined;
 }
 
-test("calls that are awaited together read and store what they would one by one, whatever their values", async () => {
+test("calls that are awaited together read and store what they would one by one, whatever they wait for", async () => {
   let runs = 0;
   const law = fc.asyncProperty(fc.array(call, { minLength: 2, maxLength: 8 }), async (calls) => {
     const [prefix, state] = [`${(runs += 1)}/`, { a: 7 }];
@@ -67,6 +96,7 @@ test("calls that are awaited together read and store what they would one by one,
       for (const one of calls) {
         made.push(make(tx, prefix, one));
         for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
+        if (one.turns > 0) await wait(one.turns);
       }
       return await Promise.all(made);
     });
@@ -74,7 +104,7 @@ test("calls that are awaited together read and store what they would one by one,
     const { entries } = await raft.list({ prefix });
     expect(byName(entries)).toEqual(state);
   });
-  await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 150 });
+  await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 120 });
 });
 
 test("an update keeps the TTL with which an increment of the same transaction has created its key", async () => {
@@ -84,20 +114,6 @@ test("an update keeps the TTL with which an increment of the same transaction ha
     await visits.in(tx).update("a", (count = 0) => count * 10);
   });
   expect([await visits.get("a"), await visits.getTtl("a")]).toEqual([20, expect.closeTo(60_000, -4)]);
-});
-
-test("the async function of an update can read the keys that are being updated", async () => {
-  const scores = raft.collection("scores/", z.number());
-  await Promise.all([scores.put("a", 1), scores.put("b", 1)]);
-  await raft.transaction(async (tx) => {
-    const add = (name: string) =>
-      scores.in(tx).update(name, async () => {
-        await scores.in(tx).list();
-        return ((await scores.in(tx).get(name)) ?? 0) + 1;
-      });
-    await Promise.all([add("a"), tx.list({ prefix: "scores/" }), add("b"), add("a")]);
-  });
-  expect([await scores.get("a"), await scores.get("b")]).toEqual([3, 2]);
 });
 
 test("an update that is called during the async function of another one waits for it", async () => {
@@ -116,28 +132,44 @@ test("an update that is called during the async function of another one waits fo
   expect(await counts.get("a")).toBe(11);
 });
 
-test.each(["put", "update"] as const)("the async check of a schema can read the key of its own %s", async (kind) => {
-  const prefix = `checked ${kind}/`;
-  await raft.put(`${prefix}a`, "1");
-  const seen = await raft.transaction(async (tx) => {
-    const found = new Set<unknown>();
-    const schema = z.number().refine(async () => {
-      const listed = await tx.list({ prefix });
-      found.add(listed[0]?.json()).add(await tx.getJson(`${prefix}a`));
-      return true;
+test.each(["put", "update"] as const)(
+  "a schema can read the key of its own %s before its first await",
+  async (kind) => {
+    const prefix = `checked ${kind}/`;
+    await raft.put(`${prefix}a`, "1");
+    const seen = await raft.transaction(async (tx) => {
+      const found = new Set<unknown>();
+      const schema = z.number().refine(async () => {
+        const [listed, read] = await Promise.all([tx.list({ prefix }), tx.getJson(`${prefix}a`)]);
+        found.add(listed[0]?.json()).add(read);
+        return true;
+      });
+      const typed = raft.collection(prefix, schema).in(tx);
+      await (kind === "put" ? typed.put("a", 2) : typed.update("a", () => 2));
+      return found;
     });
-    const typed = raft.collection(prefix, schema).in(tx);
-    await (kind === "put" ? typed.put("a", 2) : typed.update("a", () => 2));
-    return found;
-  });
-  expect([seen.has(1), await raft.getJson(`${prefix}a`)]).toEqual([true, 2]);
-});
+    expect([seen.has(1), await raft.getJson(`${prefix}a`)]).toEqual([true, 2]);
+  },
+);
 
 test("a write that is called during the async check of a schema waits for it", async () => {
   const schema = z.number().refine(() => Promise.resolve(true));
   const slow = raft.collection("slow/", schema);
   await raft.transaction((tx) => Promise.all([slow.in(tx).put("a", 1), tx.increment("slow/a", 2)]));
   expect(await slow.get("a")).toBe(3);
+});
+
+test("a write that a stream makes of its own key comes after the stream's", async () => {
+  await raft.transaction(async (tx) => {
+    let inner: Promise<void> | undefined;
+    const pull = (stream: ReadableStreamDefaultController<Uint8Array>): void => {
+      inner = tx.put("nested", "second");
+      stream.close();
+    };
+    await tx.put("nested", new ReadableStream({ pull }, { highWaterMark: 0 }));
+    await inner;
+  });
+  expect(await raft.getText("nested")).toBe("second");
 });
 
 test("a collection's deletions take effect without being awaited, like those of the transaction", async () => {

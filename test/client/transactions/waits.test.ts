@@ -3,14 +3,11 @@
 import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { connect, type Fetch, skip, type Transaction } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { connect, type Fetch, type RaftError, skip, type Transaction } from "../../../src/client/index.ts";
 import { isLong } from "../../support/extent.ts";
+import { fetch, inFastTime, later, nextTurn } from "./fast-time.ts";
 
-const worker = new TestWorker();
-const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
 const raft = connect("http://localhost:8787", { fetch });
-const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 const never = () => new Promise<never>(() => {});
 
 afterEach(() => void vi.useRealTimers());
@@ -73,50 +70,33 @@ function callsIn(tx: Transaction, prefix: string): (one: Call) => Promise<unknow
   };
 }
 
-/** Lets the clock run until the work has ended, because a read that a write waits for goes ahead only after seconds. */
-async function inFastTime<Result>(work: () => Promise<Result>): Promise<Result> {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  const ended = work();
-  const hasEnded = Promise.allSettled([ended]).then(() => true);
-  while ((await Promise.race([hasEnded, nextTurn()])) !== true) await vi.advanceTimersByTimeAsync(10);
-  vi.useRealTimers();
-  return await ended;
-}
-
-// This test comes first, because each warning is logged once.
-test("a read that overtakes a write which waits for it logs a warning, and one that keeps its order does not", async () => {
-  using warned = vi.spyOn(console, "warn").mockImplementation(() => {});
-  const read = await raft.transaction((tx) => Promise.all([tx.put("quick", new Blob(["new"])), tx.getText("quick")]));
-  expect([read[1], warned.mock.calls]).toEqual(["new", []]);
-  await inFastTime(() =>
-    raft.transaction(async (tx) => {
-      const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
-      await Promise.all([tx.put("slow", readable), tx.get("slow").then(() => writable.close())]);
-    }),
-  );
-  expect(warned.mock.calls).toEqual([[expect.stringContaining("Await the write before you read its key.")]]);
-});
-
-test("a transaction commits all its writes, although its functions, schemas and streams read it", async () => {
+test("a transaction whose functions, schemas and streams read it commits all its writes, or names a key and writes nothing", async () => {
+  const outcomes = new Set<boolean>();
   let runs = 0;
   const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
     const prefix = `${(runs += 1)}/`;
     await Promise.all([raft.put(`${prefix}a`, "1"), raft.put(`${prefix}b`, "1")]);
-    await inFastTime(() =>
-      raft.transaction(async (tx) => {
-        const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];
-        for (const one of calls) {
-          made.push(make(one));
-          for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
-        }
-        await Promise.all(made);
-      }),
-    );
+    const work = async (tx: Transaction): Promise<void> => {
+      const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];
+      for (const one of calls) {
+        made.push(make(one));
+        for (let tick = 0; tick < one.ticks; tick += 1) await Promise.resolve();
+      }
+      await Promise.all(made);
+    };
+    const error = await inFastTime(() => raft.transaction(work, { timeoutMs: 20_000 }).catch((one: RaftError) => one));
     const { entries } = await raft.list({ prefix });
     const written = new Set(calls.filter(({ kind }) => kind !== "caller").map(({ name }) => prefix + name));
-    expect(new Set(entries.filter((entry) => entry.json<number>() > 1).map(({ key }) => key))).toEqual(written);
+    const changed = new Set(entries.filter((entry) => entry.json<number>() > 1).map(({ key }) => key));
+    outcomes.add(error === undefined);
+    expect(changed).toEqual(error === undefined ? written : new Set());
+    if (error === undefined) return;
+    expect(error).toMatchObject({ code: "timeout", ambiguous: false });
+    expect(written).toContain(error.facts["key"]);
+    expect(error.message).toContain(`A write of "${String(error.facts["key"])}"`);
   });
   await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 50 });
+  expect(outcomes.size).toBe(2);
 });
 
 test("a read waits for an earlier update whose function awaits only requests of the transaction", async () => {
@@ -136,7 +116,6 @@ test("a read waits for an earlier update whose function awaits only requests of 
   expect(read).toBe(6);
 });
 
-const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const slowWrites: Record<string, (tx: Transaction) => Promise<unknown>> = {
   "a stream whose five chunks come a second apart"(tx) {
     const chunks = "12345".split("");
@@ -146,6 +125,11 @@ const slowWrites: Record<string, (tx: Transaction) => Promise<unknown>> = {
       if (chunks.length === 0) controller.close();
     };
     return tx.put("slow/a", new ReadableStream({ pull }));
+  },
+  "a stream that is silent for five seconds"(tx) {
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    void later(5000).then(() => new Blob(["12345"]).stream().pipeTo(writable));
+    return tx.put("slow/a", readable);
   },
   "an update whose schema takes a second"(tx) {
     const schema = z.number().refine((value) => value === 1 || later(1000).then(() => true));
@@ -166,6 +150,8 @@ const counts = raft.collection("stuck/", z.number());
 const stuck: Record<string, (tx: Transaction) => Promise<unknown>> = {
   "a promise after a write": (tx) => tx.put("stuck/a", "").then(never),
   "a stream": (tx) => tx.put("stuck/a", new ReadableStream()),
+  "a stream beside a skipped update": (tx) =>
+    Promise.all([counts.in(tx).update("b", () => skip), tx.put("stuck/a", new ReadableStream())]),
   "an update within an update of its key": (tx) => counts.in(tx).update("a", () => counts.in(tx).update("a", () => 1)),
 };
 
@@ -175,6 +161,18 @@ test.each(Object.entries(stuck))("timeoutMs and the signal end a run that waits 
   const aborted = raft.transaction(work, { signal: end.signal });
   void nextTurn().then(() => end.abort());
   await expect(aborted).rejects.toMatchObject({ code: "aborted", ambiguous: false });
+});
+
+test("a circular wait names its key also after a lost conflict", async () => {
+  let runs = 0;
+  const work = async (tx: Transaction): Promise<unknown> => {
+    await tx.get("stuck/other");
+    if ((runs += 1) > 1)
+      return await counts.in(tx).update("a", () => later(1).then(() => counts.in(tx).get("a")) as never);
+    return await Promise.all([raft.put("stuck/other", ""), tx.put("stuck/a", "1")]);
+  };
+  const ended = inFastTime(() => raft.transaction(work, { timeoutMs: 20_000 }));
+  await expect(ended).rejects.toMatchObject({ code: "timeout", facts: { key: "stuck/a" } });
 });
 
 test.each(["timeoutMs", "signal"])("a run without writes returns its result or error after its %s", async (name) => {
