@@ -80,11 +80,7 @@ function ownName(c: object, name: string, { max, windowMs, cost, sliding = false
   const [used, count] = [usedCounts.get(c) ?? new Map<string, number>(), `${windowMs} ${sliding} ${name}`];
   const firstMax = used.get(count) ?? max;
   usedCounts.set(c, used.set(count, firstMax));
-  if (`${firstMax}` === `${max}`) return name;
-  warn(
-    "Two rate limits of a request have the same name and window. The later one counts as NAME#MAX. Give each its own name.",
-  );
-  return `${name}#${max}`;
+  return `${firstMax}` === `${max}` ? name : `${name}#${max}`;
 }
 
 /**

@@ -7,7 +7,7 @@
  * is also a prefix of `apples`, the driver marks each item in its metadata (`Namespace`).
  */
 
-import { checked, invalid, warn } from "../client/base/arguments.ts";
+import { checked, invalid } from "../client/base/arguments.ts";
 import { textOf } from "../client/base/bytes.ts";
 import {
   connect,
@@ -24,12 +24,11 @@ import { bindingOf } from "./named-binding.ts";
 export interface RaftDriverOptions extends ConnectOptions {
   /** A service binding to the store, in place of `url`. The configuration of Nitro or Nuxt gives its name, such as `RAFT`. */
   readonly binding?: string | RaftBinding;
-  /** The prefix of all keys in the store, used verbatim. End it with a separator, as in `app:`. Default: none. */
+  /** The prefix of all keys in the store, used verbatim. End it with a separator, as in `app:`. `clear` needs it. */
   readonly base?: string;
   /**
-   * Declares that all keys that begin with `base` belong to this storage, although `base` has no separator.
-   * Otherwise such a base prints a warning, and `clear` throws without deleting anything if it finds a key that is not marked
-   * as an item.
+   * Declares that all keys that begin with `base` belong to this storage, although `base` is empty or has no separator.
+   * Otherwise `clear` throws without deleting anything if there is no base, or if it finds a key that is not marked as an item.
    */
   readonly ownsPrefix?: boolean;
   /** The lifetime of items in seconds, unless `setItem` sets another. Default: unlimited. */
@@ -72,10 +71,13 @@ class Namespace {
   readonly base: string;
   /** The base `app` is also a prefix of `apples`, so its items are marked in their metadata. */
   readonly isShared: boolean;
+  /** Whether the items can be told from other programs' keys well enough to delete them. */
+  readonly mayClear: boolean;
 
   constructor(base: string, ownsPrefix: boolean) {
     this.base = base;
     this.isShared = /[\p{L}\p{M}\p{N}]$/u.test(base) && !ownsPrefix;
+    this.mayClear = base !== "" || ownsPrefix;
   }
 
   /** Whether each key that begins with the base belongs to the storage. */
@@ -117,12 +119,7 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   if (!isNamed && ["binding", "url", "fetch"].some((name) => name in options)) throw missingStore();
   const raft = binding === undefined ? connect(connection) : connect(bindingOf(binding), connection);
   const namespace = new Namespace(base, ownsPrefix);
-  if (namespace.isShared) {
-    // oxlint-disable-next-line no-console -- A driver has no other way to its user.
-    console.warn(
-      `durable-raft/unstorage: The base "${base}" has no separator, so other keys may begin with it. ${advice}`,
-    );
-  }
+  lifetimeOf(defaultTtl);
   const watches = new Set<AbortController>();
   const itemOf = (entry: Entry | null | undefined) => (entry?.value ? textOf(entry.value) : null);
   const put: RaftDriver["setItemRaw"] = async (key, value, given = {}) => {
@@ -164,9 +161,12 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   };
 }
 
+/** `seconds` may be text from a variable. As in other drivers, 0 or less means no lifetime. */
 function lifetimeOf(seconds: number): PutOptions {
   const ttlMs = Math.ceil(seconds * 1000);
-  if (Number.isNaN(ttlMs)) warn("`ttl` is not a number of seconds, so the item does not expire.");
+  if (Number.isNaN(ttlMs) || typeof seconds === "boolean") {
+    throw invalid(`\`ttl\` must be a number of seconds, such as 3600 for an hour, but is ${String(seconds)}.`);
+  }
   return ttlMs > 0 ? { ttlMs } : {};
 }
 
@@ -213,6 +213,12 @@ async function listItems(raft: RaftClient, namespace: Namespace, within: string)
 }
 
 async function clear(raft: RaftClient, namespace: Namespace, within: string): Promise<void> {
+  if (!namespace.mayClear) {
+    throw invalid(
+      "Nothing was deleted, because without a `base`, the keys of other programs look like items. " +
+        'Give a new storage a base such as "app:". If this storage has the whole group, pass ownsPrefix: true.',
+    );
+  }
   if (namespace.isExclusive) return void (await raft.deleteMany({ prefix: namespace.base + within }));
   const items = await listItems(raft, namespace, within);
   const unmarked = items.find((entry) => namespace.ownerOf(entry) === "unknown");

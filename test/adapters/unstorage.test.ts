@@ -1,6 +1,6 @@
 /** Tests the driver without unstorage, which test/e2e/client/adapters.test.ts adds. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { bindingUrl } from "../../src/client/transport/http.ts";
 import { connect, type Fetch } from "../../src/client/index.ts";
 import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
@@ -12,10 +12,8 @@ const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, in
 const raft = connect({ fetch: send });
 const driverOf = (options: RaftDriverOptions): RaftDriver => raftDriver({ fetch: send, ...options });
 const storedKeys = async (): Promise<string[]> => (await raft.list()).entries.map(({ key }) => key);
-const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
 
 beforeEach(() => void (worker = new TestWorker()));
-afterEach(() => void warn.mockClear());
 
 test("a watch goes on after a compaction, and ends without an error while it is opened", async () => {
   const gone = () => Response.json(refusal, { status: 410 });
@@ -35,9 +33,8 @@ test("a watch goes on after a compaction, and ends without an error while it is 
   stop();
 });
 
-test("a base without a separator warns, and leaves the items of other bases alone", async () => {
+test("a base without a separator leaves the items of other bases alone", async () => {
   const [app, admin] = [driverOf({ base: "app" }), driverOf({ base: "app-admin" })];
-  expect(warn).toHaveBeenCalledTimes(2);
   await Promise.all([app.setItem("x", "1"), admin.setItem("y", "2"), raft.put("apps/1", "3")]);
   expect(await app.getKeys()).toEqual(["x"]);
   await app.clear();
@@ -53,15 +50,25 @@ test("items of earlier versions keep their keys, and clear asks before it delete
   expect(await storedKeys()).toEqual(["appnew", "appold"]);
   await driverOf({ base: "app", ownsPrefix: true }).clear();
   expect(await storedKeys()).toEqual([]);
-  expect(warn).toHaveBeenCalledTimes(1);
 });
 
-test("a storage without a base spares the keys that unstorage cannot have written", async () => {
+test("a storage without a base clears only if it owns the group, and spares the keys that unstorage cannot have written", async () => {
   const storage = driverOf({});
   await Promise.all([storage.setItem("user:7", "1"), raft.put("auth/session", "2"), raft.put("locks/a/7", "")]);
   expect(await storage.getKeys()).toEqual(["user:7"]);
-  await storage.clear();
+  await expect(storage.clear()).rejects.toThrow(/`base`.*ownsPrefix/);
+  expect(await storedKeys()).toContain("user:7");
+  await driverOf({ ownsPrefix: true }).clear();
   expect(await storedKeys()).toEqual(["auth/session", "locks/a/7"]);
+});
+
+test("a ttl that is not a number is refused before the write, and one from a variable is used", async () => {
+  const storage = driverOf({ base: "a:" });
+  await expect(storage.setItem("login", "1", { ttl: "1h" as never })).rejects.toThrow(/`ttl`.*1h/);
+  expect(() => driverOf({ base: "a:", ttl: Number.NaN })).toThrow("`ttl`");
+  expect(await storedKeys()).toEqual([]);
+  await storage.setItem("login", "1", { ttl: "60" as never });
+  expect(await raft.getTtl("a:login")).toBeLessThanOrEqual(61_000);
 });
 
 test("items are read together whatever their size", async () => {
