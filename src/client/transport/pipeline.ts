@@ -6,7 +6,8 @@
  * idempotency keys, so the unanswered ones can safely be sent again after a reconnection.
  *
  * Some calls can't be a line, such as a copy or a write with its own idempotency key. They wait in the same queue, and
- * are sent as HTTP requests when they reach its front. All calls are sent that way if no WebSocket can be opened.
+ * are sent as HTTP requests when they reach its front. If no WebSocket can be opened, all calls are sent that way, and
+ * each write waits for the response to the call before.
  */
 
 import { endedError, errorOf, isAccessLost, isUnserved, RaftError } from "../base/errors.ts";
@@ -88,7 +89,7 @@ export class Pipeline {
     return hasSockets(this.#server) && (this.#refusals ?? 0) < maxRefusals;
   }
 
-  /** Call it only while `isStreaming`. It keeps the options, so they must be a copy. */
+  /** It keeps the options, so they must be a copy. */
   async run<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
     const { writes, line } = transports;
     const timeoutMs = timeoutOf(options, this.#server.timeoutMs);
@@ -98,7 +99,7 @@ export class Pipeline {
       return await new Promise<Result>((resolve, reject) => {
         if (limit.isOver) throw endedError(options.signal, false);
         this.#id += 1;
-        const text = line ? jsonText({ id: this.#id, ...line.operation }) : "";
+        const text = line && this.isStreaming ? jsonText({ id: this.#id, ...line.operation }) : "";
         const command: Command = {
           text: text.length > maxLineChars ? "" : text,
           line,
@@ -138,10 +139,8 @@ export class Pipeline {
     const [first] = this.#waiting;
     if (this.#isClosing && this.#waiting.every(({ isGivenUp }) => isGivenUp)) this.#socket?.close();
     if (first === undefined) return;
-    if (!this.isStreaming) this.#during(this.#request(-1));
-    else if (first.text === "") {
-      this.#during(this.#request(this.#waiting.findIndex(({ line }) => line !== undefined) || 1));
-    } else if (this.#socket === undefined) this.#during(this.#connect());
+    if (first.text === "" || !this.isStreaming) this.#during(this.#request(this.#countConcurrent(first)));
+    else if (this.#socket === undefined) this.#during(this.#connect());
     else this.#flush(this.#socket);
   }
 
@@ -153,9 +152,17 @@ export class Pipeline {
     });
   }
 
-  /** Sends the first commands as concurrent requests. A negative count means all. */
+  /** The number of calls from the front of the queue whose order does not matter. */
+  #countConcurrent(first: Command): number {
+    const mayJoin = ({ line, writes }: Command): boolean =>
+      first.line === undefined ? line === undefined : !this.isStreaming && !first.writes && !writes;
+    const count = this.#waiting.findIndex((command) => !mayJoin(command));
+    return count < 0 ? Infinity : Math.max(1, count);
+  }
+
+  /** Sends the first commands as concurrent requests. */
   async #request(count: number): Promise<boolean> {
-    const commands = this.#waiting.splice(0, count < 0 ? Infinity : count);
+    const commands = this.#waiting.splice(0, count);
     return (await Promise.all(commands.map((command) => command.request()))).includes(true);
   }
 

@@ -223,17 +223,6 @@ test.each([[["breaks", "fails", "fails"]], [["fails"]], [["fails", "fails"]], [[
   },
 );
 
-test("where WebSockets never pass, calls go side by side as requests", async () => {
-  const applied = stubServer(["fails", "fails", "fails", "breaks"]);
-  const raft = connect({ stream: true });
-  const asked = vi.spyOn(globalThis, "fetch");
-  const puts = Array.from({ length: 20 }, (_, at) => raft.put("state", String(at)));
-  await puts[3];
-  expect(asked).toHaveBeenCalledTimes(21);
-  await Promise.all(puts);
-  expect(applied).toHaveLength(20);
-});
-
 test("an answer of another server fails its command, and no later one gets it", async () => {
   stubFetch(() => new Response(null, { status: 500 }));
   const answers = [{ hello: "world" }, { put: {}, revision: 2 }];

@@ -72,9 +72,10 @@ test("a Worker with an old compatibility date still learns the code", async () =
   expect(threw?.["message"]).toMatch(/^(?:RaftError: )?lease_not_found: /);
 });
 
-test("a client at module level serves several requests, even with stream", async () => {
+test("a client at module level serves several requests, and refuses stream", async () => {
   const worker = await cluster.addressOf("connected");
   for (const value of ["1", "2"]) expect(await (await post("/count", {}, worker)).json()).toMatchObject({ value });
+  expect(await (await post("/stream", {}, worker)).text()).toContain("Call connect() in your handler");
 });
 
 /** The client has the same methods, so it passes the same tests. */
