@@ -10,6 +10,9 @@ import { isLong } from "../../support/extent.ts";
 import { asRequest } from "../../support/wait-order.ts";
 
 const clients = { "0.5.0": await loadClient("9f29c3bf"), "0.6.0": await loadClient("e4259999"), today: present };
+/** The last client that commits under an idempotency key outside its token's prefixes. */
+const lenient = await loadClient("524590e7");
+const lenientTwins = new WeakMap<present.RaftClient, present.RaftClient>();
 const workers = {
   "0.5.0": await loadRelease("9f29c3bf", "repetitions"),
   "0.6.0": await loadRelease("e4259999", "repetitions"),
@@ -36,7 +39,10 @@ function clientOf(token: string, client: Version = "today", worker = client, gro
     worker === "today"
       ? server.send(init.method ?? "GET", url, init)
       : asRequest(async () => await workers[worker].default.fetch(new Request(url, init), server.nodes.env(variables)));
-  return clients[client].connect({ url: "http://localhost", fetch, token, group });
+  const options = { url: "http://localhost", fetch, token, group };
+  const raft = clients[client].connect(options);
+  lenientTwins.set(raft, lenient.connect(options));
+  return raft;
 }
 
 interface Token {
@@ -76,8 +82,11 @@ const changes = {
   },
 };
 
-/** Counts its commits in `counter`, and returns its result or the code of its error. */
-function pay(
+/**
+ * Counts its commits in `counter`, and returns its result or the code of its error. If today's client refuses the
+ * idempotency key of a first call, that of 0.9.0 makes the call, so that repetitions meet its receipt.
+ */
+async function pay(
   raft: present.RaftClient,
   idempotencyKey: string,
   counter: string,
@@ -89,7 +98,10 @@ function pay(
     await meanwhile?.();
     return result;
   };
-  return raft.transaction(work, { idempotencyKey }).catch((error: unknown) => (error as present.RaftError).code);
+  const payWith = (client = raft) =>
+    client.transaction(work, { idempotencyKey }).catch((error: unknown) => (error as present.RaftError).code);
+  const outcome = await payWith();
+  return outcome === "invalid_parameter" && result !== "second" ? await payWith(lenientTwins.get(raft)) : outcome;
 }
 
 /** Makes a call only in the first run of a transaction. */
@@ -217,6 +229,15 @@ test.each(["API_TOKEN", "an admin"])(
     expect([await pay(restored, key, b, "own"), await restored.getJson(b)]).toEqual(["own", 2]);
   },
 );
+
+test("a new idempotency key outside the token's prefixes is refused, and the advised one commits once", async () => {
+  const [shop, key, counter] = [clientOf((await create([a, b])).token), fresh(), a + fresh()];
+  const refused = shop.transaction((tx) => tx.increment(counter), { idempotencyKey: key });
+  await expect(refused).rejects.toThrow(`Use "${a}${key}".`);
+  expect(await root.get(counter)).toBeNull();
+  for (const raft of [shop, root]) await raft.transaction((tx) => tx.increment(counter), { idempotencyKey: a + key });
+  expect(await root.getJson(counter)).toBe(1);
+});
 
 test("a running call does not commit after a wider token has overtaken it", async () => {
   for (const [before, after] of widenings) {

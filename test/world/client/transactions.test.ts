@@ -66,8 +66,8 @@ describe("with an idempotency key", () => {
     inScene(async (scene, reader) => {
       for (const name of ["ada", "bob"]) {
         const raft = scene.client(0, await tenant(scene, name));
-        await credit(raft, `${name}/credits`);
-        await credit(raft, `${name}/credits`);
+        await expect(credit(raft, `${name}/credits`)).rejects.toThrow(`Use "${name}/event/1".`);
+        for (const _ of "12") await credit(raft, `${name}/credits`, { idempotencyKey: `${name}/event/1` });
         expect(await reader.getJson(`${name}/credits`)).toBe(50);
       }
     }));
