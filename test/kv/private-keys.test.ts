@@ -11,6 +11,9 @@ import { asRequest } from "../support/wait-order.ts";
 
 const [formerClient, formerWorker] = await Promise.all([loadClient("9f29c3bf"), loadRelease("9f29c3bf", "keys")]);
 
+/** The last client that commits under an idempotency key outside its token's prefixes. */
+const lenientClient = await loadClient("524590e7");
+
 const samples: Readonly<Record<PrivateKind, readonly [key: string, value: string]>> = {
   turn: ["_raft/a%2Fn/turn", "1"],
   claim: ["_raft/a%2Frunning/once", ""],
@@ -29,12 +32,17 @@ type Version = "present" | "former";
 let server: BackupClient;
 let raft: present.RaftClient;
 
-function clientOf(token?: string, client: Version = "present", worker: Version = "present", group = "default") {
+function clientOf(
+  token?: string,
+  client: Version | "lenient" = "present",
+  worker: Version = "present",
+  group = "default",
+) {
   const fetch = (url: string, init: RequestInit): Promise<Response> =>
     worker === "present"
       ? server.send(init.method ?? "GET", url, init)
       : asRequest(async () => await formerWorker.default.fetch(new Request(url, init), server.nodes.env(variables)));
-  return (client === "present" ? present : formerClient).connect({
+  return { present, former: formerClient, lenient: lenientClient }[client].connect({
     url: "http://localhost",
     fetch,
     group,
@@ -167,16 +175,16 @@ describe("the result of a transaction", () => {
   test.each(["order-1", "common/order-1"])("with the key %s stays with its author's prefixes", async (key) => {
     const owners = ["north", "common", "south"];
     const tokens = await Promise.all(owners.map((name) => tokenOf("app", [...new Set(["common/", `${name}/`])])));
-    for (const _ of [1, 2]) {
+    for (const client of [key === "order-1" ? "lenient" : "present", "present"] as const) {
       for (const [at, owner] of owners.entries()) {
-        expect(await order(clientOf(tokens[at]), owner, key)).toBe(`secret of ${owner}`);
+        expect(await order(clientOf(tokens[at], client), owner, key)).toBe(`secret of ${owner}`);
       }
     }
     expect(await Promise.all(owners.map((owner) => raft.getJson(`${owner}/runs`)))).toEqual([1, 1, 1]);
   });
 
   test("is neither listed, read nor planted by a token with fewer or other rights", async () => {
-    const service = clientOf(await tokenOf("service", ["public/", "billing/"]));
+    const service = clientOf(await tokenOf("service", ["public/", "billing/"]), "lenient");
     const others = [await tokenOf("writer", ["public/"]), await tokenOf("rival", ["public/", "x/"])].map((token) =>
       clientOf(token),
     );
@@ -195,14 +203,14 @@ describe("the result of a transaction", () => {
 
   test("counts towards its author's quota", async () => {
     const service = clientOf(await tokenOf("service", ["public/", "billing/"], { quotas: { bytes: 1000 } }));
-    await expect(service.transaction(() => "x".repeat(1000), { idempotencyKey: "k" })).rejects.toThrow(
+    await expect(service.transaction(() => "x".repeat(1000), { idempotencyKey: "public/k" })).rejects.toThrow(
       "quota_exceeded",
     );
     expect(await new present.RaftAdmin(service).usage()).toMatchObject({ keys: 0 });
   });
 
   test("follows a renamed prefix", async () => {
-    await order(clientOf(await tokenOf("before", ["old/", "billing/"])), "billing");
+    await order(clientOf(await tokenOf("before", ["old/", "billing/"]), "lenient"), "billing");
     await raft.put("old/key", "");
     await raft.move({ prefix: "old/" }, "new/");
     expect(await order(clientOf(await tokenOf("after", ["new/", "billing/"])), "billing")).toBe("secret of billing");
@@ -213,7 +221,9 @@ describe("the result of a transaction", () => {
     const token = await tokenOf("a", prefixes);
     for (const first of ["former", "present"] as const) {
       for (const key of [first, `a/${first}`]) {
-        expect(await order(clientOf(token, first, first), "a", key)).toBe("secret of a");
+        expect(await order(clientOf(token, key === "present" ? "lenient" : first, first), "a", key)).toBe(
+          "secret of a",
+        );
         expect(await order(clientOf(token), "a", key)).toBe("secret of a");
       }
     }
@@ -227,7 +237,7 @@ describe("the result of a transaction", () => {
       await tokenOf("south", ["common/", "south/"]),
     ];
     await order(clientOf(north, "former", "former"), "north");
-    expect([await order(clientOf(south), "south"), await order(clientOf(peer), "north")]).toEqual([
+    expect([await order(clientOf(south, "lenient"), "south"), await order(clientOf(peer), "north")]).toEqual([
       "secret of south",
       "secret of north",
     ]);

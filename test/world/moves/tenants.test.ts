@@ -51,9 +51,10 @@ test("a tenant can't read, suppress or reset what the application keeps for it, 
         },
         { idempotencyKey: `${app}quote` },
       );
-    await ownQuote();
+    await expect(ownQuote()).rejects.toThrow("none of the token's prefixes");
     expect(await work(office, app, "secret")).toEqual(["secret", "secret", true]);
-    expect([await ownQuote(), ...(await work(tenant, data, "own"))]).toEqual(["own", "own", "own", true]);
+    await expect(ownQuote()).rejects.toThrow("none of the token's prefixes");
+    expect(await work(tenant, data, "own")).toEqual(["own", "own", true]);
     const secrets = [...(await contentOf(office, "_raft/"))].filter(([, value]) => value.includes("secret"));
     expect(secrets).toHaveLength(2);
     const attempts = [

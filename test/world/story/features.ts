@@ -85,9 +85,8 @@ export const features: Readonly<Record<string, Feature>> = {
     return () => user.raft.getJson(`${at}members/ada`);
   },
 
-  /** Tenants number their orders alike. */
   async receipt(user, at) {
-    const [idempotencyKey, result] = [at.slice(user.prefix.length), user.secret];
+    const [idempotencyKey, result] = [at, user.secret];
     const order = () =>
       user.raft.transaction((tx) => tx.increment(`${at}order`).then(() => result), {
         idempotencyKey,
