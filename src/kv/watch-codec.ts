@@ -58,6 +58,7 @@ export function encodeWatchMessage(message: WatchMessage): Uint8Array<ArrayBuffe
       if (message.index !== undefined) writer.u53(message.index);
       break;
     case "created":
+      if (message.storages !== undefined) writer.text(message.storages);
       break;
   }
   return writer.finish();
@@ -99,7 +100,7 @@ function readMessage(reader: ByteReader): WatchMessage {
     case "progress":
       return { type, revision, ...(reader.remaining > 0 && { index: reader.u53() }) };
     case "created":
-      return { type, revision };
+      return { type, revision, ...(reader.remaining > 0 && { storages: reader.text() }) };
   }
 }
 

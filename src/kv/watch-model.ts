@@ -28,8 +28,8 @@ export interface WatchEvent {
 }
 
 export type WatchMessage =
-  /** The first message. `revision` is the store's revision at the start of the stream. */
-  | { readonly type: "created"; readonly revision: number }
+  /** The first message. `revision` is the store's revision at the start of the stream. See `Sink` for `storages`. */
+  | { readonly type: "created"; readonly revision: number; readonly storages?: string | undefined }
   /**
    * All events of one or more revisions, in order and exactly once. After a `fragment`, the next message continues the
    * last revision.

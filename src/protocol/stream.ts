@@ -83,6 +83,9 @@ export const limitedMark = "limited.";
  */
 export const endsAtHeader = "x-raft-ends-at-ms";
 
+/** Request for a stream: the caller can decode `Sink.storages` in a message. A Worker of 0.9.0 can't. */
+export const storagesHeader = "x-raft-storages";
+
 /** Request for a stream or a WebSocket: the id of the client's token, for `internalPath.disconnect`. */
 export const callerHeader = "x-raft-caller";
 

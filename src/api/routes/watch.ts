@@ -134,7 +134,7 @@ async function watch({ cluster, request, headers, target, parameters }: GroupReq
 
 /** Not a generator, which would keep its last message in memory until the client has read it. */
 function eventsOf(watched: StoreWatch): EventBatches {
-  let created: SeenMessage | undefined = { type: "created", revision: watched.revision };
+  let created: SeenMessage | undefined = { type: "created", revision: watched.revision, storages: watched.storages };
   return {
     async next() {
       const message = created ?? (await watched.next());

@@ -54,10 +54,10 @@ const checkedKeys = 100;
 const maxMissedChanges = 10_000;
 
 /**
- * The form of an id: the `scope`, the position in the history and, while the current entries are being listed, the last
+ * The form of an id: the `scope`, the `storages`, the position in the history and, while the current entries are being listed, the last
  * key so far.
  */
-const idPattern = /^(\w+):([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
+const idPattern = /^(\w+)(?:-([\da-f]+))?:([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
 
 export function isInitial(options: unknown): options is InitialWatchOptions {
   return Boolean((Object(options) as Partial<InitialWatchOptions>).initial);
@@ -79,6 +79,8 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
    * watch of other keys, the checksums differ, and it starts over.
    */
   private readonly scope: string;
+  /** The `storages` of the store to which `after` belongs. */
+  private storages = "";
   /** The position of the reader, as the id of a plain watch. Undefined if it must start over. */
   private after: string | undefined;
   /**
@@ -97,9 +99,10 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     if (from !== undefined) throw invalid("Use `initial` or `from`, not both.");
     const span = [key, prefix, start, end].map((bound = "") => idOf(bound));
     this.scope = crc32(utf8([api.server.group, events, ...span].join())).toString(36);
-    const [, scope, position, lastKey] = idPattern.exec(after) ?? [];
+    const [, scope, storages = "", position, lastKey] = idPattern.exec(after) ?? [];
     const isOurs = scope === this.scope && Number(position) < Number.MAX_SAFE_INTEGER;
     if (isOurs && (lastKey === undefined || isInSpan(lastKey, span))) [this.after, this.lastKey] = [position, lastKey];
+    this.storages = storages;
     // The plain watch must time out first, because its error names the cause.
     this.messages = resume(() => this.open(), this.end, timeoutOf(options, api.server.timeoutMs) + 100);
   }
@@ -140,7 +143,11 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
    */
   private async *open(): Feed {
     const { after } = this;
-    const watch = new RaftWatch(this.api.server, { ...this.options, ...(after !== undefined && { after }) });
+    const watch = new RaftWatch(
+      this.api.server,
+      { ...this.options, ...(after !== undefined && { after }) },
+      { storages: after === undefined ? "" : this.storages },
+    );
     try {
       // The plain watch refuses an id of another store. So if its node is behind the reader, that node only lags.
       this.revision = Math.max((await watch.start()).revision, Math.floor(Number(after ?? 0)));
@@ -149,7 +156,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
         [this.after, this.lastKey] = [String(this.revision), ""];
         yield { type: "reset" };
       }
-      if (this.lastKey !== undefined) yield* this.entries(this.lastKey);
+      if (this.lastKey !== undefined) yield* this.entries(watch, this.lastKey);
       yield* this.changes(watch);
     } catch (error) {
       // With stale reads, the node of the list may be behind that of the watch. The next attempt continues with the same entry.
@@ -157,12 +164,17 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
       if (!hasCode(error, "compacted")) throw error;
     } finally {
       watch.close();
+      this.storages = watch.storages;
     }
     this.after = undefined;
   }
 
-  private async *entries(known: KeyId): Feed {
-    const id = `${this.scope}:${this.after}`;
+  private idAt({ storages }: RaftWatch, position: string): string {
+    return `${this.scope}${storages && `-${storages}`}:${position}`;
+  }
+
+  private async *entries(watch: RaftWatch, known: KeyId): Feed {
+    const id = this.idAt(watch, this.after ?? "");
     for await (const entries of this.pages(known)) {
       const changes: Change<ClientEntry>[] = [];
       for (const entry of entries) {
@@ -192,7 +204,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
 
   private async *changes(watch: RaftWatch): Feed {
     let missedCount = 0;
-    const scoped = <One extends { readonly id: string }>(one: One): One => ({ ...one, id: `${this.scope}:${one.id}` });
+    const scoped = <One extends { readonly id: string }>(one: One): One => ({ ...one, id: this.idAt(watch, one.id) });
     for await (const message of watch) {
       if (message.type === "progress") yield scoped(message);
       if (message.type !== "changes") continue;

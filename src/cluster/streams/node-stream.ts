@@ -7,6 +7,7 @@
  */
 
 import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
+import { storagesHeader } from "../../protocol/stream.ts";
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
@@ -41,7 +42,7 @@ export async function openNodeStream(
   call: NodeCall,
   more: Readonly<Record<string, string>>,
 ): Promise<Opening<NodeStream>> {
-  const request = { headers: { ...more, [internalHeader.terms]: "1" }, body: call.body };
+  const request = { headers: { ...more, [internalHeader.terms]: "1", [storagesHeader]: "1" }, body: call.body };
   return await open(member, call, request, ({ status, headers, body }, controller) => {
     if (status !== 200 || body === null) return null;
     return new NodeStream(body as ReadableStream<Uint8Array>, controller, headers.has(internalHeader.lively));

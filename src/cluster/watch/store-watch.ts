@@ -165,6 +165,8 @@ export class StoreWatch {
   private ahead: SeenMessage | undefined;
   /** The store's revision at the start of the watch. */
   revision = 0;
+  /** See `Sink.storages`. @internal */
+  storages: string | undefined;
 
   constructor(stream: MessageStream, cursor: WatchCursor) {
     this.stream = stream;
@@ -229,7 +231,7 @@ export class StoreWatch {
     const message = decodeSharedMessage(bytes);
     if (message === undefined) throw notUnderstood({ position: this.position });
     const seen = this.cursor.take(message);
-    if (seen?.type === "created") this.revision = seen.revision;
+    if (seen?.type === "created") ({ revision: this.revision, storages: this.storages } = seen);
     return seen;
   }
 

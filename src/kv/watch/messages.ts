@@ -40,6 +40,7 @@ export function messageJson(message: WatchMessage): unknown {
   const { type, revision } = message;
   switch (type) {
     case "created":
+      return { type, revision, storages: message.storages };
     case "progress":
       return { type, revision };
     case "events": {

@@ -77,6 +77,17 @@ export function supersedes(id: string, otherId: string): boolean {
   return generation > otherGeneration || (generation === otherGeneration && generation > 0 && id > otherId);
 }
 
+/**
+ * Returns twelve hexadecimal digits for each node: four for its name, and eight for its storage. The first group of a
+ * name always has the same id, so only its storages show that it has begun anew.
+ */
+export function storagesText(storageIds: Readonly<Record<string, string>>): string {
+  const digits = (text: string): string => fnv1a(text, 0x811c_9dc5);
+  return Object.entries(storageIds)
+    .map(([node, storageId]) => digits(node).slice(4) + digits(storageId))
+    .join("");
+}
+
 /** Returns 64 random bits as hexadecimal digits. */
 export function drawId(random: () => number): string {
   return [random(), random()].map((part) => hex32(Math.floor(part * 0x1_0000_0000))).join("");

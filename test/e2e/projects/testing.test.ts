@@ -139,6 +139,33 @@ test("resets data, faults and the release, at the same address and for the same 
   expect(await count()).toBe(1);
 });
 
+test("watches notice a store that has begun anew, although it has passed their revision", async () => {
+  await cluster.reset();
+  // With a `fetch` of its own, a client reads server-sent events instead of a WebSocket.
+  const [writer, reader] = [cluster.connect(), cluster.connect({ fetch: (input, init) => fetch(input, init) })];
+  await writer.put("k/old", "");
+  const options = { prefix: "k/", initial: true } as const;
+  using plain = await reader.watch({ prefix: "k/" });
+  using copy = await writer.watch(options);
+  const [, , current] = [await copy.next(), await copy.next(), await copy.next()];
+  const after = current?.type === "current" ? current.id : "";
+  await cluster.restart();
+  await writer.put("k/same", "");
+  using same = await reader.watch({ ...options, after });
+  for (const watch of [plain, copy, same]) {
+    expect(await watch.next()).toMatchObject({ changes: [{ entry: { key: "k/same" } }] });
+  }
+
+  // A watch reconnects only when it is read.
+  await cluster.reset();
+  for (const key of ["k/a", "k/b", "k/c", "k/d"]) await writer.put(key, "");
+  using resumed = await reader.watch({ ...options, after });
+  expect(await plain.next()).toMatchObject({ type: "compacted" });
+  for (const watch of [copy, resumed]) {
+    expect([await watch.next(), await watch.next()]).toMatchObject([{ type: "reset" }, { changes: { length: 4 } }]);
+  }
+});
+
 test("a client outlasts a restart when the store is in another Worker", async () => {
   const config = join(folder, "front.toml");
   writeFileSync(join(folder, "front.js"), "export default { fetch: () => new Response() };");
