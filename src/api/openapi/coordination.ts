@@ -278,6 +278,7 @@ export const limitsDescription: ResourceDescription = {
       remaining: described(whole, "The cost that the window still admits."),
       retry_after_ms: described(whole, "The time until a refused call can be admitted. 0 if it was admitted."),
       reset_ms: described(whole, "The time until `remaining` grows."),
+      revision: described(whole, "The revision that has counted the call, for a refund. 0 if none has."),
     }),
   },
   operations: {
@@ -312,6 +313,10 @@ export const limitsDescription: ResourceDescription = {
         window: { ...described(duration, "The length of the window."), required: true },
         cost: described(whole, "The cost to give back. Default: 1."),
         sliding: described(boolean, "Whether the window is a sliding one."),
+        revision: described(
+          whole,
+          "The `revision` of the admitted call. If that call no longer counts, `refunded` is false. Without it, the cost is taken from whichever calls count now.",
+        ),
       },
       headers: idempotencyHeaders,
       answers: ok("The cost no longer counts.", "LimitRefund"),

@@ -39,13 +39,14 @@ async function take(call: GroupRequest): Promise<Response> {
    */
   const isFirst = (parameters.flag("new_key") && !headers.has("x-raft-retry-ms")) || idempotencyOf(headers) === null;
   const limit = new LimitCall(store, command, keyOf(call), !isFirst);
-  const { allowed, remaining, retryAfterMs, resetMs, position } = await limit.take();
-  return jsonResponse(200, { allowed, remaining, retry_after_ms: retryAfterMs, reset_ms: resetMs }, position);
+  const { allowed, remaining, retryAfterMs, resetMs, revision, position } = await limit.take();
+  return jsonResponse(200, { allowed, remaining, retry_after_ms: retryAfterMs, reset_ms: resetMs, revision }, position);
 }
 
 async function refund(call: GroupRequest): Promise<Response> {
   const limit = new LimitCall(call.store, await commandOf(call, "refund", 0), keyOf(call), false);
-  return jsonResponse(200, { refunded: true }, await limit.refund());
+  const { refunded, position } = await limit.refund(call.parameters.revision());
+  return jsonResponse(200, { refunded }, position);
 }
 
 async function reset(call: GroupRequest): Promise<Response> {

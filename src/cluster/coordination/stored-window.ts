@@ -7,15 +7,16 @@ import type { StoreClient } from "../store/store.ts";
 import type { SeenWindow } from "./full-windows.ts";
 
 /** The outcome of a call, and its window afterwards. */
-export type Counted = LimitCount & SeenWindow;
+export type Counted = LimitCount & SeenWindow & { readonly revision?: number };
 
-export async function readWindow(store: StoreClient, window: LimitWindow): Promise<SeenWindow> {
+/** @param revision selects the uses of an earlier revision that still count now */
+export async function readWindow(store: StoreClient, window: LimitWindow, revision = 0): Promise<SeenWindow> {
   // Even a fixed window, which is one key, is read as a span. A read of a single key would ask every voter, whereas a
   // span goes only to the leader, which has to supply the time anyway.
   const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
   const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
   const [{ range, position }, times] = await Promise.all([
-    store.query("range", { ...rangeOperation(span), ...stamped }),
+    store.query("range", { ...rangeOperation({ ...span, revision }), ...stamped }),
     store.query("times", { kind: "times", first: 0, limit: 0 }),
   ]);
   const { items } = range;

@@ -314,13 +314,13 @@ test.each(Object.entries(changes))(
 
 test("increment, txn, batch and a refund take effect once after the token was widened and rotated", async () => {
   const [token, key, rule] = [await create([a]), a + fresh(), { max: 5, windowMs: 3_600_000 }];
+  const counted = await root.limit(key, { ...rule, cost: 4 });
   const call = async (raft: present.RaftClient): Promise<void> => {
     await raft.increment(key, 1, { idempotencyKey: "increment" });
     await raft.txn({ success: [{ increment: { key } }] }, { idempotencyKey: "txn" });
     await raft.batch([{ increment: { key } }], { idempotencyKey: "batch" });
-    await raft.refundLimit(key, { ...rule, idempotencyKey: "refund" });
+    await raft.refundLimit(key, { ...rule, idempotencyKey: "refund" }, counted);
   };
-  await root.limit(key, { ...rule, cost: 4 });
   await call(clientOf(token.token));
   await call(clientOf(await changes.edited(token, [c, "app/"])));
   expect([await root.getJson(key), (await root.limit(key, { ...rule, cost: 0 })).remaining]).toEqual([3, 2]);

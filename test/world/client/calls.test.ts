@@ -84,7 +84,12 @@ test.each([false, true])("an admission and a first refusal are one log entry eac
     const options = { max: 3, windowMs: 5000, sliding };
     const keyed = { ...options, cost: 2, idempotencyKey: "second" };
     const before = await index();
-    expect(await raft.limit("user", options)).toEqual({ allowed: true, remaining: 2, retryAfterMs: 0, resetMs: 5000 });
+    expect(await raft.limit("user", options)).toMatchObject({
+      allowed: true,
+      remaining: 2,
+      retryAfterMs: 0,
+      resetMs: 5000,
+    });
     await project.sleep(2000);
     expect(await raft.limit("user", { ...options, cost: 0 })).toMatchObject({ allowed: true, remaining: 2 });
     expect(await raft.limit("user", keyed)).toMatchObject({ allowed: true, remaining: 0 });

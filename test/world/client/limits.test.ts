@@ -1,7 +1,7 @@
 /** Tests rate limits in aged groups, under overload, and across restores. */
 
 import { describe, expect, expectTypeOf, test } from "vitest";
-import type { LimitOptions } from "../../../src/client/index.ts";
+import type { LimitOptions, LimitResult } from "../../../src/client/index.ts";
 import type { ClusterMs, Update } from "../../../src/kv/model.ts";
 import type { Client } from "../../system/client.ts";
 import { type Rule, visit } from "../figures/limits.ts";
@@ -41,10 +41,10 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
 
   test("a reset or refund holds at once in its isolate, and within two seconds in others", () =>
     onStage({}, async (stage) => {
-      await limit(stage, 0, { ...options, cost: 3 });
+      const first = await limit(stage, 0, { ...options, cost: 3 });
       for (const at of [0, 1]) expect((await limit(stage, at, options)).allowed).toBe(false);
       const refund = () =>
-        stage.worker(0).request((raft) => raft.refundLimit("ada", { ...options, idempotencyKey: "r" }));
+        stage.worker(0).request((raft) => raft.refundLimit("ada", { ...options, idempotencyKey: "r" }, first));
       await refund().then(refund);
       expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 0 });
       expect((await limit(stage, 0, options)).allowed).toBe(false);
@@ -54,7 +54,7 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const both = await Promise.all([limit(stage, 1, options), limit(stage, 1, options)]);
       expect(both.map(({ allowed }) => allowed)).toEqual([true, true]);
       await Promise.all(
-        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", { ...options, cost: 2 }))),
+        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", { ...options, cost: 2 }, both[0]))),
       );
       expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
     }));
@@ -62,10 +62,24 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
   test("a repeated refund with the options of its call refunds once, also with the longest idempotency key", () =>
     onStage({ isolates: 1 }, async (stage) => {
       const keyed = { ...options, idempotencyKey: "k".repeat(256) };
-      for (const given of [options, keyed]) await limit(stage, 0, given);
-      for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed));
+      await limit(stage, 0, options);
+      const result = await limit(stage, 0, keyed);
+      for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed, result));
       expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
     }));
+
+  test.each([30_000, 61_500, 200_000])("a refund after %i ms frees a place only while its call counts", (afterMs) =>
+    onStage({ isolates: 1 }, async (stage) => {
+      const rule = { ...options, max: 2 };
+      const refund = (result: LimitResult) => stage.worker(0).request((raft) => raft.refundLimit("ada", rule, result));
+      const first = await limit(stage, 0, rule);
+      await stage.sleep(afterMs);
+      const later = [await limit(stage, 0, rule), await limit(stage, 0, rule), await limit(stage, 0, rule)];
+      for (const result of [first, ...later.filter(({ allowed }) => !allowed)]) await refund(result);
+      expect(await limit(stage, 0, { ...rule, cost: 0 })).toMatchObject({ remaining: afterMs < minute ? 1 : 0 });
+      await expect(refund(undefined as never)).rejects.toThrow("refundLimit(name, options, result)");
+    }),
+  );
 
   test("a restore into a new group keeps the count and its end", () =>
     inProject({}, async (project) => {

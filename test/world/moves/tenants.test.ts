@@ -57,12 +57,13 @@ test("a tenant can't read, suppress or reset what the application keeps for it, 
     expect(await work(tenant, data, "own")).toEqual(["own", "own", true]);
     const secrets = [...(await contentOf(office, "_raft/"))].filter(([, value]) => value.includes("secret"));
     expect(secrets).toHaveLength(2);
+    const counted = await office.limit(`${app}other`, rule);
     const attempts = [
       ...secrets.flatMap(([key]) => [() => tenant.get(key), () => tenant.delete(key)]),
       () => tenant.list({ prefix: "_raft/acme%2F" }),
       () => tenant.once(`${app}next-invoice`, () => "own"),
       () => tenant.resetLimit(`${app}api`),
-      () => tenant.refundLimit(`${app}api`, rule),
+      () => tenant.refundLimit(`${app}api`, rule, counted),
       () => tenant.withLock(`${app}billing`, () => "held"),
     ];
     for (const attempt of attempts) await expect(attempt()).rejects.toHaveProperty("code", "forbidden");

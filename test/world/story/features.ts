@@ -98,8 +98,8 @@ export const features: Readonly<Record<string, Feature>> = {
 
   async limit(user, at) {
     const name = `${at}uploads`;
-    await times(2, () => user.raft.limit(name, limit));
-    await user.raft.refundLimit(name, limit);
+    await user.raft.limit(name, limit);
+    await user.raft.refundLimit(name, limit, await user.raft.limit(name, limit));
     return () => user.raft.limit(name, { ...limit, cost: 0 });
   },
 
