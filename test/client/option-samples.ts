@@ -98,7 +98,7 @@ const ofClient: Table<RaftClient, never, "bookmark" | "close" | "partition" | "a
   update: [["a", work], { ...receipt, ...update }],
   transaction: [[(tx: Transaction) => tx.put("a", "1")], receipt],
   limit: [["l"], rate, rule],
-  refundLimit: [["l"], rate, rule],
+  refundLimit: [["l", { allowed: true, revision: 0 }], rate, rule],
   resetLimit: [["l"], write],
   withPermit: [["m", work], { ...keep, slots: 2, waitMs: 1000 }, { slots: 2 }],
   once: [["m", work], { ...keep, leaseTtlMs: 5000, waitMs: 1000 }],

@@ -91,7 +91,7 @@ const calls: Readonly<
   update: ["a", work],
   transaction: [work],
   limit: ["l"],
-  refundLimit: ["l"],
+  refundLimit: ["l", { allowed: true, revision: 0 }],
   resetLimit: ["l"],
   withPermit: ["l"],
   once: ["l"],

@@ -9,12 +9,18 @@ import { fetch, inFastTime, later } from "./fast-time.ts";
 
 const [raft, other] = [connect("http://localhost:8787", { fetch }), connect("http://localhost:8787", { fetch })];
 
+async function allOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
 async function lastOf(entries: AsyncIterable<{ readonly key: string; json(): unknown }>): Promise<unknown> {
-  return (await Array.fromAsync(entries)).find(({ key }) => key.endsWith("/n"))?.json();
+  return (await allOf(entries)).find(({ key }) => key.endsWith("/n"))?.json();
 }
 
 /** Each reads the key `n` below a prefix, which also has the key `a`. */
-const reads = {
+const reads: Record<string, (prefix: string) => Promise<unknown>> = {
   get: (prefix) => raft.getJson(`${prefix}n`),
   stale: (prefix) => raft.getJson(`${prefix}n`, { consistency: "stale" }),
   getMany: async (prefix) => (await raft.getMany([`${prefix}a`, `${prefix}n`]))[1]?.json(),
@@ -22,9 +28,9 @@ const reads = {
   "second page": (prefix) => lastOf(raft.list({ prefix, pageSize: 1 })),
   collection: (prefix) => raft.collection(prefix, z.number()).get("n"),
   "collection's list": async (prefix) =>
-    (await Array.fromAsync(raft.collection(prefix, z.number()).list({ pageSize: 1 })))[1]?.value,
-} satisfies Record<string, (prefix: string) => Promise<unknown>>;
-const readNames = Object.keys(reads) as (keyof typeof reads)[];
+    (await allOf(raft.collection(prefix, z.number()).list({ pageSize: 1 })))[1]?.value,
+};
+const readNames = Object.keys(reads);
 
 /** Each makes `to` of the key `n`, which was `from`. A missing key stands for 0. */
 const writes = {
@@ -54,7 +60,7 @@ test("concurrent transactions that read a key through the client act as they wou
     const call = async ({ read, write, startMs, workMs }: (typeof callers)[number]): Promise<number> => {
       await later(startMs);
       return await raft.transaction(async (tx) => {
-        const from = Number((await reads[read](prefix)) ?? 0);
+        const from = Number((await reads[read]!(prefix)) ?? 0);
         await later(workMs);
         await writes[write](tx, prefix, from, (from + 1) % 3);
         return from;
@@ -90,7 +96,7 @@ test("a transaction that only writes a busy key commits, although other code of 
     };
     await whileBusy(
       prefix,
-      () => reads[read](prefix),
+      () => reads[read]!(prefix),
       () => raft.transaction(work),
     );
     expect(await raft.getJson(`${prefix}a`)).toBe(1);

@@ -84,7 +84,9 @@ test("a transaction whose functions, schemas and streams read it commits all its
       }
       await Promise.all(made);
     };
-    const error = await inFastTime(() => raft.transaction(work, { timeoutMs: 20_000 }).catch((one: RaftError) => one));
+    const error = await inFastTime(() =>
+      raft.transaction(work, { timeoutMs: 20_000 }).catch((one: unknown) => one as RaftError),
+    );
     const { entries } = await raft.list({ prefix });
     const written = new Set(calls.filter(({ kind }) => kind !== "caller").map(({ name }) => prefix + name));
     const changed = new Set(entries.filter((entry) => entry.json<number>() > 1).map(({ key }) => key));

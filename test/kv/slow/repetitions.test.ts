@@ -319,7 +319,7 @@ test("increment, txn, batch and a refund take effect once after the token was wi
     await raft.increment(key, 1, { idempotencyKey: "increment" });
     await raft.txn({ success: [{ increment: { key } }] }, { idempotencyKey: "txn" });
     await raft.batch([{ increment: { key } }], { idempotencyKey: "batch" });
-    await raft.refundLimit(key, { ...rule, idempotencyKey: "refund" }, counted);
+    await raft.refundLimit(key, counted, { ...rule, idempotencyKey: "refund" });
   };
   await call(clientOf(token.token));
   await call(clientOf(await changes.edited(token, [c, "app/"])));

@@ -44,7 +44,7 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const first = await limit(stage, 0, { ...options, cost: 3 });
       for (const at of [0, 1]) expect((await limit(stage, at, options)).allowed).toBe(false);
       const refund = () =>
-        stage.worker(0).request((raft) => raft.refundLimit("ada", { ...options, idempotencyKey: "r" }, first));
+        stage.worker(0).request((raft) => raft.refundLimit("ada", first, { ...options, idempotencyKey: "r" }));
       await refund().then(refund);
       expect(await limit(stage, 0, options)).toMatchObject({ allowed: true, remaining: 0 });
       expect((await limit(stage, 0, options)).allowed).toBe(false);
@@ -54,7 +54,7 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const both = await Promise.all([limit(stage, 1, options), limit(stage, 1, options)]);
       expect(both.map(({ allowed }) => allowed)).toEqual([true, true]);
       await Promise.all(
-        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", { ...options, cost: 2 }, both[0]))),
+        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", both[0], { ...options, cost: 2 }))),
       );
       expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
     }));
@@ -64,20 +64,20 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const keyed = { ...options, idempotencyKey: "k".repeat(256) };
       await limit(stage, 0, options);
       const result = await limit(stage, 0, keyed);
-      for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed, result));
+      for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", result, keyed));
       expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
     }));
 
   test.each([30_000, 61_500, 200_000])("a refund after %i ms frees a place only while its call counts", (afterMs) =>
     onStage({ isolates: 1 }, async (stage) => {
       const rule = { ...options, max: 2 };
-      const refund = (result: LimitResult) => stage.worker(0).request((raft) => raft.refundLimit("ada", rule, result));
+      const refund = (result: LimitResult) => stage.worker(0).request((raft) => raft.refundLimit("ada", result, rule));
       const first = await limit(stage, 0, rule);
       await stage.sleep(afterMs);
       const later = [await limit(stage, 0, rule), await limit(stage, 0, rule), await limit(stage, 0, rule)];
       for (const result of [first, ...later.filter(({ allowed }) => !allowed)]) await refund(result);
       expect(await limit(stage, 0, { ...rule, cost: 0 })).toMatchObject({ remaining: afterMs < minute ? 1 : 0 });
-      await expect(refund(undefined as never)).rejects.toThrow("refundLimit(name, options, result)");
+      await expect(refund(undefined as never)).rejects.toThrow("refundLimit(name, result, options)");
     }),
   );
 

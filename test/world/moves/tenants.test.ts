@@ -63,7 +63,7 @@ test("a tenant can't read, suppress or reset what the application keeps for it, 
       () => tenant.list({ prefix: "_raft/acme%2F" }),
       () => tenant.once(`${app}next-invoice`, () => "own"),
       () => tenant.resetLimit(`${app}api`),
-      () => tenant.refundLimit(`${app}api`, rule, counted),
+      () => tenant.refundLimit(`${app}api`, counted, rule),
       () => tenant.withLock(`${app}billing`, () => "held"),
     ];
     for (const attempt of attempts) await expect(attempt()).rejects.toHaveProperty("code", "forbidden");

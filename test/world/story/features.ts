@@ -99,7 +99,7 @@ export const features: Readonly<Record<string, Feature>> = {
   async limit(user, at) {
     const name = `${at}uploads`;
     await user.raft.limit(name, limit);
-    await user.raft.refundLimit(name, limit, await user.raft.limit(name, limit));
+    await user.raft.refundLimit(name, await user.raft.limit(name, limit), limit);
     return () => user.raft.limit(name, { ...limit, cost: 0 });
   },
 
