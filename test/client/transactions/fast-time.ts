@@ -10,8 +10,8 @@ let openRequests = 0;
 /** The store must not see the fake clock go back. */
 let reachedMs = 0;
 
-export const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
-export const later = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+export const nextTurn = (): Promise<unknown> => new Promise((resolve) => setImmediate(resolve));
+export const later = (ms: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export const fetch: Fetch = async (input, init) => {
   openRequests += 1;

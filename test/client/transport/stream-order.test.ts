@@ -36,13 +36,11 @@ test("calls that are made together take effect in their order, however long each
     const raft = connect("http://localhost:8787", { fetch, stream: true });
     const kinds = [...made.map(({ kind }) => kind), "get" as const];
     const results = await Promise.all(kinds.map((kind, at) => calls[kind](raft, key, String(at))));
-    let value: string | null = null;
-    for (const [at, kind] of kinds.entries()) {
-      if (kind === "get") expect(results[at]).toBe(value);
-      else value = String(at);
-    }
+    const reads = [...kinds.keys()].filter((at) => kinds[at] === "get");
+    const writesBefore = reads.map((at) => kinds.slice(0, at).findLastIndex((kind) => kind !== "get"));
+    expect(reads.map((at) => results[at])).toEqual(writesBefore.map((at) => (at < 0 ? null : String(at))));
   });
-  await fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 });
+  await expect(fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 })).resolves.toBeUndefined();
 });
 
 test("a stream that never ends holds later calls back only until its timeout", async () => {
