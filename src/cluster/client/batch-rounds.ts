@@ -79,10 +79,12 @@ export async function sendBatch(
   const take = (round: Round, reply: NodeAnswer): CommandAnswer[] => {
     ({ position } = reply);
     const outcomes = unlessMalformed(() => decodeOutcomes(reply.body));
+    // A command that is sent again would take effect after the later ones that this leader has accepted.
+    const lastAccepted = call.repeatable ? -1 : (outcomes ?? []).findLastIndex((one) => one.done || one.ambiguous);
     const answers = [...round].map(([index, command], at) => {
       if (reply.ambiguous) ambiguous.add(index);
       const answer = answerOf(index, outcomes?.length === round.size ? outcomes[at] : undefined, reply.position);
-      if (answer === undefined) open.set(index, command);
+      if (answer === undefined && at > lastAccepted) open.set(index, command);
       return answer ?? index;
     });
     // This node returned no result for some commands, so look for the leader again.

@@ -1,5 +1,6 @@
 /** Tests batches of commands: which ones are retried, and the result of each. */
 
+import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
@@ -137,6 +138,28 @@ describe("commands that have not taken effect", () => {
     // With few calls.
     expect(batches.length).toBeLessThan(60);
   });
+});
+
+test("commands without idempotency keys take effect once and in their order, whatever each leader refuses", async () => {
+  const fate = fc.constantFrom("done", "not_leader", "superseded", "overloaded", "late", "lost" as const);
+  const commands = ["0", "1", "2", "3"];
+  const rounds = fc.array(fc.array(fate, { minLength: commands.length, maxLength: commands.length }), { maxLength: 3 });
+  await fc.assert(
+    fc.asyncProperty(rounds, async (fates) => {
+      const log: string[] = [];
+      batches = [];
+      answerWith((command) => {
+        const one = fates[batches.length - 1]?.[Number(command)] ?? "done";
+        if (one === "done" || one === "late") log.push(command);
+        return one === "done" ? done(command) : refused(one === "late" || one === "lost" ? "timeout" : one);
+      });
+      const { value } = await propose(commands);
+      expect(log).toEqual(commands.filter((command) => log.includes(command)));
+      const certain = commands.filter((_, at) => !value[at]?.includes("ambiguous"));
+      const confirmed = certain.filter((command) => value[Number(command)]?.includes("!"));
+      expect(certain.filter((command) => log.includes(command))).toEqual(confirmed);
+    }),
+  );
 });
 
 describe("commands with an unknown outcome", () => {
