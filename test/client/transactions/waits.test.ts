@@ -85,7 +85,7 @@ test("a transaction whose functions, schemas and streams read it commits all its
       await Promise.all(made);
     };
     const error = await inFastTime(() =>
-      raft.transaction(work, { timeoutMs: 20_000 }).catch((one: unknown) => one as RaftError),
+      raft.transaction(work, { timeoutMs: 20_000 }).catch((error_: unknown) => error_ as RaftError),
     );
     const { entries } = await raft.list({ prefix });
     const written = new Set(calls.filter(({ kind }) => kind !== "caller").map(({ name }) => prefix + name));
@@ -169,8 +169,9 @@ test("a circular wait names its key also after a lost conflict", async () => {
   let runs = 0;
   const work = async (tx: Transaction): Promise<unknown> => {
     await tx.get("stuck/other");
-    if ((runs += 1) > 1)
+    if ((runs += 1) > 1) {
       return await counts.in(tx).update("a", () => later(1).then(() => counts.in(tx).get("a")) as never);
+    }
     return await Promise.all([raft.put("stuck/other", ""), tx.put("stuck/a", "1")]);
   };
   const ended = inFastTime(() => raft.transaction(work, { timeoutMs: 20_000 }));

@@ -1,6 +1,6 @@
 /** Tests batches of commands: which ones are retried, and the result of each. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
