@@ -116,10 +116,15 @@ export function bulkType(type: string): "text" | "json" {
 }
 
 /** When a key expires, in seconds since 1970. Undefined if it does not. */
-export function expirationOf({ expiration, expirationTtl }: PutOptions, nowMs: number): number | undefined {
+export function expirationOf(options: PutOptions, nowMs: number): number | undefined {
+  const { expiration, expirationTtl } = options;
   const now = Math.floor(nowMs / 1000);
   if (expirationTtl !== undefined) return now + ttlOf(expirationTtl);
-  if (expiration === undefined) return undefined;
+  if (expiration === undefined) {
+    // Workers KV ignores unknown options, but this one is the store's own way to make a key expire.
+    if (Reflect.get(options, "ttlMs") === undefined) return undefined;
+    throw complain("PUT", 400, "Unknown option `ttlMs`. Use `expirationTtl`, in seconds.");
+  }
   const time = wholeIn(expiration);
   if (time > now + maxTtl) {
     throw complain(

@@ -12,5 +12,5 @@ export interface MoveOptions extends WriteOptions {
 
 export interface CopyOptions extends MoveOptions {
   /** The revision at which the keys are read. Default: the latest for each page. */
-  readonly revision?: number | undefined;
+  readonly revision?: number;
 }

@@ -13,8 +13,13 @@ export function jsonLossOf(value: unknown, fieldOf: () => string): string | unde
   return `${field ? `has ${kind} in \`${field}\`` : `is ${kind}`}, which JSON can't store. ${remedy}`;
 }
 
+const promise = ["a promise", "Await it."] as const;
+
 function lossOf(value: unknown): readonly [kind: string, remedy: string] | undefined {
   if (typeof value === "number") return Number.isFinite(value) ? undefined : [String(value), "Use null or text."];
+  if (typeof value === "symbol") return ["a symbol", "Use text, or leave it out."];
+  // The promise of a call over RPC is a function.
+  if (typeof value === "function" && typeof Reflect.get(value, "then") === "function") return promise;
   if (typeof value !== "object" || value === null) return undefined;
   const type = Object.prototype.toString.call(value).slice(8, -1);
   if (type === "Object" || type === "Array") return undefined;
@@ -22,7 +27,7 @@ function lossOf(value: unknown): readonly [kind: string, remedy: string] | undef
   if (ArrayBuffer.isView(value) || type === "ArrayBuffer") return ["bytes", "Encode them in base64."];
   if (type === "Map") return ["a Map", "Use Object.fromEntries(map)."];
   if (type === "Set") return ["a Set", "Use [...set]."];
-  if (type === "Promise") return ["a promise", "Await it."];
+  if (type === "Promise") return promise;
   if (value instanceof Error || type === "Error") return ["an error", "Use its message."];
   // The classes of the platform, such as Response and Headers, name their type and have no fields.
   const isOpaque = type === "RegExp" || (Symbol.toStringTag in value && Object.keys(value).length === 0);

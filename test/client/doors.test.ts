@@ -111,6 +111,7 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
 function mayAccept({ name, method }: Door, title: string, option: string, value: unknown): boolean {
   if (method === "watch" && ["start", "end"].includes(option)) return false;
   if (value === null && method === "update" && ["ttlMs", "expiresAt"].includes(option)) return false;
+  if (method === "copy" && option === "revision") return false;
   if (value === null && option === "ifRevision") return !title.startsWith("RPC");
   if (name === "raft.watch" && option === "prefix") return false;
   return harmless.some(([names, values]) => names.split(" ").includes(option) && values.includes(value));

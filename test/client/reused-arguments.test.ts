@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { raftDriver } from "../../src/adapters/unstorage.ts";
-import { connect, type Fetch } from "../../src/client/index.ts";
+import { connect, type Fetch, key as keyOf } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
 let worker: TestWorker;
@@ -37,6 +37,19 @@ test("a batch and a read of several keys return the results of the lists that th
   keys.length = 0;
   items[0] = { key: "b" };
   expect(await read).toMatchObject([[{ key: "a" }], [{ key: "a", value: "1" }]]);
+});
+
+test("the conditions and operations of key() have the bytes that they were given", async () => {
+  await raft.put("0", "0");
+  const [buffer, builder] = [bytes("0"), raft.txn()];
+  builder.if(keyOf(buffer).value.is(buffer));
+  for (const text of ["1", "2"]) {
+    buffer.set(bytes(text));
+    void builder.then(keyOf(buffer).put(buffer));
+  }
+  buffer.set(bytes("3"));
+  await builder.commit();
+  expect(await Promise.all(["1", "2", "3"].map((one) => raft.getText(one)))).toEqual(["1", "2", null]);
 });
 
 test("the later pages of a list have the span of the first", async () => {

@@ -57,7 +57,7 @@ export function addGroupCommand(program: Command): void {
     .description("create a group, or change its nodes and settings")
     .argument("<name>")
     .option("--nodes <list>", "such as n1:weur,n2:weur,n3:eeur", parseNodes)
-    .option("--keep <duration>", "how long to keep the history", parseDuration)
+    .option("--keep <duration>", "how long to keep the history", parseRetention)
     .option("--keep-revisions <count>", "how much history to keep instead", parseCount)
     .option("--max-bytes <size>", "storage limit of each node, such as 500MiB", parseSize)
     .option("--recreate", "reuse the name of a deleted group")
@@ -167,4 +167,10 @@ async function print(group: Group, { output }: Context): Promise<void> {
     `history: ${history}; limit: ${typeof limit === "number" ? formatBytes(limit) : "the deployment's default"}`,
   );
   await output.table([["NODE", "ROLE", "REGION"], ...nodes.map((one) => [one.id, one.role, one.location_hint ?? ""])]);
+}
+
+/** A bare number would be seconds, and the history of all earlier days would be gone. */
+function parseRetention(text: string): number {
+  if (Number(text) > 0) throw new InvalidArgumentError(`Add a unit, such as ${text}d for days.`);
+  return parseDuration(text);
 }

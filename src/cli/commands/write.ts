@@ -92,10 +92,6 @@ export function addWriteCommands(program: Command): void {
       await connection.run(async (store) => {
         const written = await store.put(toKey(key, notation), value, putOptionsOf(flags));
         const { revision, version, lease, previous } = written;
-        // Empty input may come from a forgotten argument, or from a command before the pipe that has failed.
-        if (given === undefined && flags.file === undefined && value.length === 0 && version > 1) {
-          output.note("Standard input was empty, so the key is empty now. `raftctl revert` undoes that.", "yellow");
-        }
         const before = previous !== null && { previous: entryJson(previous) };
         const result = { revision, version, ...(lease !== null && { lease }), ...before };
         // `reportChange` also names the group in which data was overwritten. A new key has overwritten nothing.
@@ -276,7 +272,13 @@ async function valueOf(
     throw new CliError("Give the value on the command line or with --file, not both.", exitCode.usage);
   }
   if (given !== undefined) return parse(given);
-  return await readPath(file ?? "-", "the value");
+  const value = await readPath(file ?? "-", "the value");
+  // The cause may be an unset variable, or a command before the pipe that has failed.
+  if (file === undefined && value.length === 0) {
+    const advice = "To store an empty value, pass '' as the value, or add --file -.";
+    throw new CliError("No value was given, and standard input is empty.", exitCode.usage, advice);
+  }
+  return value;
 }
 
 function putOptionsOf(flags: PutFlags): PutOptions {

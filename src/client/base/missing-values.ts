@@ -43,6 +43,9 @@ export const tokenLimits: Readonly<Record<string, Narrowing>> = {
   expires_at: { without: "set no expiry", unless: ["ttl"] },
 };
 
+/** The options of a copy. Without its revision, it would write the present values over those that it should bring back. */
+export const copiedState: Readonly<Record<string, Narrowing>> = { revision: { without: "copy the present values" } };
+
 /** Returns the message for the first such option, or undefined if there is none. */
 export function missingValueIn(options: object, names = narrowing): string | undefined {
   const fields = options as Fields;

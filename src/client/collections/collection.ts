@@ -13,7 +13,7 @@ import { KeySchema, type StandardSchema } from "./collection-schema.ts";
 import type * as own from "./collection-types.ts";
 import { updatedJson } from "./collection-update.ts";
 import { hasCode, RaftError } from "../base/errors.ts";
-import type { CallOptions } from "../transport/http.ts";
+import type { CallOptions, Server } from "../transport/http.ts";
 import type { InitialMessage } from "../watches/initial-watch.ts";
 import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
 import { type Opening, opening } from "../base/opening.ts";
@@ -92,12 +92,15 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   readonly prefix: string;
   private readonly keys: CollectionKeys;
   private readonly client: Store;
+  /** Null for the client of all partitions, whose collections join the transactions of each. */
+  private readonly server: Server | null;
   private readonly updateEntry: EntryUpdate;
   private readonly schema: StandardSchema;
 
   /** @hidden */
   constructor(
     client: Store,
+    server: Server | null,
     updateEntry: EntryUpdate,
     prefix: string,
     schema: StandardSchema<Input, Output>,
@@ -109,6 +112,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
       throw invalid("A collection needs a Standard Schema, such as one of Zod, Valibot or ArkType.");
     }
     this.client = client;
+    this.server = server;
     this.updateEntry = updateEntry;
     this.prefix = prefix;
     this.schema = schema;
@@ -223,9 +227,10 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     return opening(this.openWatch(options));
   }
 
-  /** Returns the collection within a transaction, in the group or partition of that transaction. */
+  /** Returns the collection within a transaction. Throws `invalid_parameter` if that runs in another group. */
   in(tx: Transaction): own.TransactionCollection<Output, Input, Key> {
     if (!(tx instanceof TransactionRun)) throw invalid("`in` takes the argument of a transaction's function.");
+    if (this.server !== null) tx.requireGroup(this.server);
     const updateEntry: EntryUpdate = async (key, modify, options) => {
       const id = idOf(key);
       const entry = await tx.entryAfter(id, tx.writes.get(id));

@@ -2,11 +2,12 @@
 
 import { encodeBase64 } from "../../bytes/base64.ts";
 import type { Api } from "../transport/api.ts";
-import { checkArguments, checked, writeOptions } from "../base/arguments.ts";
+import { checkArguments, checked, refuse, writeOptions } from "../base/arguments.ts";
 import { bytesOf } from "../base/bytes.ts";
 import { RaftError, messageOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
 import { isObject, jsonText } from "../base/json.ts";
+import { copiedState, missingValueIn } from "../base/missing-values.ts";
 import type { Bytes, WriteOptions } from "../base/types.ts";
 
 /** One key, or all keys with a prefix. */
@@ -28,7 +29,7 @@ export interface CopyOptions extends MoveOptions {
    * Reads the source as it was at this revision. To bring back deleted keys, copy them to their own names. Default: the
    * latest at each request.
    */
-  readonly revision?: number | undefined;
+  readonly revision?: number;
 }
 
 export interface CopyResult {
@@ -58,6 +59,7 @@ export async function copy(
 ): Promise<CopyResult> {
   const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
   const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
+  refuse(missingValueIn(options, copiedState));
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };

@@ -1,6 +1,7 @@
 /** Builds the conditions and operations of a transaction on one key. */
 
 import { checkArguments, checked, refuse } from "../base/arguments.ts";
+import { detached } from "../base/bytes.ts";
 import { missingAmountIn } from "../base/missing-values.ts";
 import type {
   Bytes,
@@ -28,7 +29,7 @@ export class Key {
   /** @hidden */
   constructor(name: Bytes) {
     checkArguments({ key: name });
-    this.name = name;
+    this.name = detached(name);
   }
 
   /** Returns the condition that the key exists. */
@@ -63,7 +64,7 @@ export class Key {
 
   /** Returns an operation that stores a value. An `idempotencyKey` belongs in the options of `commit` instead. */
   put(value: Bytes, options: Omit<PutOperation["put"], "key" | "value"> = {}): PutOperation {
-    return { put: { ...checked(options), key: this.name, value } };
+    return { put: { ...checked(options), key: this.name, value: detached(value) } };
   }
 
   /** Returns an operation that reads the key. */
@@ -95,21 +96,21 @@ export class Comparable<Operand extends Bytes | number> {
 
   /** Returns the condition that the property equals `to`. */
   is(to: Operand): Compare {
-    return { ...this.property, op: "=", to };
+    return { ...this.property, op: "=", to: detached(to) };
   }
 
   /** Returns the condition that the property differs from `to`. */
   isNot(to: Operand): Compare {
-    return { ...this.property, op: "!=", to };
+    return { ...this.property, op: "!=", to: detached(to) };
   }
 
   /** Returns the condition that the property is less than `to`. */
   isBelow(to: Operand): Compare {
-    return { ...this.property, op: "<", to };
+    return { ...this.property, op: "<", to: detached(to) };
   }
 
   /** Returns the condition that the property is greater than `to`. */
   isAbove(to: Operand): Compare {
-    return { ...this.property, op: ">", to };
+    return { ...this.property, op: ">", to: detached(to) };
   }
 }

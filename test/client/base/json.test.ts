@@ -30,6 +30,9 @@ const lost = [
   new Map([[1, 2]]),
   new Set([1]),
   Promise.resolve(1),
+  // The promise of a call over RPC has this shape.
+  new Proxy(() => 1, { get: (_, name) => (name === "then" ? () => 1 : undefined) }),
+  Symbol("a"),
   Object.assign(new Error("x"), { code: 1 }),
   Uint8Array.of(1),
   new ArrayBuffer(1),
@@ -42,17 +45,17 @@ test.each(Object.entries(doors))(
   async (_, write) => {
     const raft = newClient();
     const steps = fc.array(fc.constantFrom(".b", "[1]"), { maxLength: 4 });
-    const law = fc.asyncProperty(fc.constantFrom<unknown>(...lost), steps, async (leaf, path) => {
-      const nested = path.reduceRight(
+    const law = fc.asyncProperty(fc.nat(lost.length - 1), steps, async (at, path) => {
+      const nested = path.reduceRight<unknown>(
         (inner, step) => (step === ".b" ? { a: { c: [] }, b: inner } : [{}, inner]),
-        leaf,
+        lost[at],
       );
       await expect(write(raft, { top: nested } as never)).rejects.toMatchObject({
         code: "invalid_parameter",
         facts: { field: `top${path.join("")}` },
       });
     });
-    await fc.assert(law, { seed: 1, numRuns: 40 });
+    await fc.assert(law, { seed: 1, numRuns: 40, examples: lost.map((__, at) => [at, []]) });
     expect((await raft.list()).entries).toEqual([]);
   },
 );

@@ -280,11 +280,21 @@ test.for(["import many.ndjson", "mv --prefix k/ j/"])(
   },
 );
 
-test("empty input empties a key, with a warning", async () => {
+test("empty input empties a key only if that is asked for", async () => {
   await raft.put("precious", "1");
-  const { code, errors } = await raftctl.run("raftctl put blank </dev/null && raftctl put precious </dev/null");
-  expect([code, errors.match(/Standard input was empty/g)?.length]).toEqual([0, 1]);
-  expect([await raft.getText("blank"), await raft.getText("precious")]).toEqual(["", ""]);
+  const { code, errors } = await raftctl.run(
+    "raftctl put blank --file - </dev/null && raftctl put precious </dev/null",
+  );
+  expect([code, errors]).toEqual([2, expect.stringContaining("standard input is empty")]);
+  expect([await raft.getText("blank"), await raft.getText("precious")]).toEqual(["", "1"]);
+});
+
+test.each([
+  ["echo 'a=1' | raftctl import - --format env --prefix ''", "--prefix is empty"],
+  ["raftctl group put other --keep 30", "such as 30d"],
+])("%s is refused", async (line, sentence) => {
+  const { code, errors } = await raftctl.run(line);
+  expect([code, errors]).toEqual([2, expect.stringContaining(sentence)]);
 });
 
 test("a large number in metadata stops an export only if its digits would change", async () => {
