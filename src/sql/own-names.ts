@@ -61,6 +61,8 @@ export const keptResultsTable = "replicated_calls";
 export const stateRecordView = "raft_watch_state";
 /** The tables in which a node saves rows that a snapshot would erase begin with this. 0.9.0 takes them for the node's own too. */
 export const asidePrefix = "raft_watch_aside_";
+/** The table by which a node sees whether a deferred foreign key is violated. 0.9.0 takes it for the node's own too. */
+export const keyProbeTable = "raft_watch_key_probe";
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
 /** The triggers and tables of an export's cut begin with this. */

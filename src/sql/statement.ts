@@ -196,6 +196,27 @@ export function varyingCalls(tokens: readonly Token[]): readonly string[] {
   return tokens.filter(varies).map(({ value }) => value);
 }
 
+const comparing = new Set("= < > is not like glob when".split(" "));
+
+/**
+ * Returns the texts, and the positions among the bindings, that stand within the time of a function such as `date`.
+ * It leaves out what is only compared there, and the formats and modifiers of an inner call.
+ */
+export function timeValues({ text, tokens }: Statement): readonly (string | number)[] {
+  const times = new Set<number>();
+  for (const call of tokens.keys()) {
+    if (!callsDate(tokens, call)) continue;
+    for (let at = call, end = closingOf(tokens, call); at < end; at += 1) times.delete(at);
+    for (const [from, to] of timesOf(tokens, call)) for (let at = from; at < to; at += 1) times.add(at);
+  }
+  const numbers = times.size === 0 ? [] : parameterNumbers(tokens, text);
+  return [...times].flatMap((at): string | number | readonly [] => {
+    const [{ kind, value }, number] = [tokens[at] as Token, numbers[at]];
+    if (comparing.has(tokens[at - 1]?.key ?? "")) return [];
+    return kind === "string" ? value : number === undefined ? [] : number - 1;
+  });
+}
+
 /** Is in the error of a statement of `withoutClock` that would have read the clock. */
 export const clockMark = "raft_reads_the_clock";
 
@@ -203,8 +224,7 @@ export const clockMark = "raft_reads_the_clock";
 export function withoutClock({ text, tokens }: Statement): string {
   if (!hasDates(tokens)) return text;
   const pieces = numbered(tokens, text);
-  const isGuarded = (at: number): boolean => callsDate(tokens, at) && !namesIndex(tokens, at);
-  const ends = new Map(tokens.flatMap((_, at) => (isGuarded(at) ? timesOf(tokens, at) : [])));
+  const ends = new Map(tokens.flatMap((_, at) => (callsDate(tokens, at) ? timesOf(tokens, at) : [])));
   const guarded = (from: number, to: number): string => {
     const time = textOf(from, to, from);
     const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 10)) IN ('now', 'subsec', 'subsecond')`;
@@ -222,67 +242,34 @@ export function withoutClock({ text, tokens }: Statement): string {
   return textOf(0, tokens.length);
 }
 
-/** Whether a token is in the target of an upsert, which must match the expression of an index. */
-function namesIndex(tokens: readonly Token[], at: number): boolean {
-  const last = tokens.findLast(
-    ({ key, depth }, other) => other < at && depth === 0 && ["conflict", "do"].includes(key),
-  );
-  return last?.key === "conflict" && tokens[tokens.indexOf(last) - 1]?.key === "on";
-}
-
-const endsColumns = new Set(
-  "from where group having window order limit union intersect except on returning".split(" "),
-);
-const takesOperand = new Set("and or not is in like glob match regexp escape between collate from over".split(" "));
-
-/**
- * Gives an alias to each result column that `withoutClock` changes. Without one, SQLite names a column after its text.
- */
-export function withColumnNames({ text, tokens }: Statement): string {
-  const aliases = new Map<number, string>();
-  for (const [start, { key, depth }] of tokens.entries()) {
-    if (key !== "select" && key !== "returning") continue;
-    let from = start + (["distinct", "all"].includes(tokens[start + 1]?.key ?? "") ? 2 : 1);
-    for (let to = from; to <= tokens.length; to += 1) {
-      const token = tokens[to];
-      const isOwn = token?.depth === depth && tokens[to - 1]?.key !== "distinct";
-      const isLast = token === undefined || token.depth < depth || (isOwn && endsColumns.has(token.key));
-      if (!isLast && !(isOwn && token.key === ",")) continue;
-      const column = tokens.slice(from, to);
-      const end = column.at(-1)?.end ?? 0;
-      const changes = hasDates(column) || column.some((one) => one.key === "?");
-      if (changes && !hasAlias(column)) aliases.set(end, text.slice(column[0]?.start, end));
-      if (isLast) break;
-      from = to + 1;
-    }
-  }
-  return [...aliases]
-    .toSorted(([one], [other]) => other - one)
-    .reduce(
-      (named, [end, name]) => `${named.slice(0, end)} AS "${name.replaceAll('"', '""')}"${named.slice(end)}`,
-      text,
-    );
-}
-
-/** Whether a result column ends with a name that follows a whole expression. */
-function hasAlias(column: readonly Token[]): boolean {
-  const [before, last] = [column.at(-2), column.at(-1)];
-  if (before === undefined || last === undefined || last.kind === "other") return false;
-  if (["end", "null", "isnull", "notnull"].includes(last.key)) return before.key === "as";
-  return before.kind === "other" ? /^[\w)?:@$]/.test(before.key) : !takesOperand.has(before.key);
-}
-
 /** Returns the text of each token. Each `?` gets its number, so that it can stand twice. */
 function numbered(tokens: readonly Token[], text: string): readonly string[] {
-  const names = new Set<string>();
+  const numbers = parameterNumbers(tokens, text);
+  return tokens.map(
+    ({ key, start, end }, at) => text.slice(tokens[at - 1]?.end ?? start, end) + (key === "?" ? numbers[at] : ""),
+  );
+}
+
+/** Returns for each token the number that SQLite gives it, if it is a parameter. */
+function parameterNumbers(tokens: readonly Token[], text: string): readonly (number | undefined)[] {
+  const named = new Map<string, number>();
   let highest = 0;
-  return tokens.map(({ key, start, end }, at) => {
+  return tokens.map(({ key, start, end }) => {
+    if (!/^[?:@$]/.test(key)) return undefined;
     const own = text.slice(start, end);
-    if (/^\?\d/.test(key)) highest = Math.max(highest, Number(key.slice(1)));
-    else if (key === "?" || (/^[:@$]/.test(key) && !names.has(own))) highest += 1;
-    names.add(own);
-    return text.slice(tokens[at - 1]?.end ?? start, start) + (key === "?" ? `?${highest}` : own);
+    const number = /^\?\d/.test(key) ? Number(key.slice(1)) : (named.get(own) ?? highest + 1);
+    if (key !== "?") named.set(own, number);
+    highest = Math.max(highest, number);
+    return number;
   });
+}
+
+/** The position of the parenthesis that ends the call whose name is at `at`. */
+function closingOf(tokens: readonly Token[], at: number): number {
+  const { depth } = tokens[at] as Token;
+  let end = at + 2;
+  while ((tokens[end]?.depth ?? depth) > depth) end += 1;
+  return end;
 }
 
 function callsDate(tokens: readonly Token[], at: number): boolean {
@@ -290,7 +277,7 @@ function callsDate(tokens: readonly Token[], at: number): boolean {
   if (name === undefined || !dates.has(name.value) || tokens[at + 1]?.key !== "(") return false;
   // Tables and types can have these names too.
   if (["into", "as", "."].includes(tokens[at - 1]?.key ?? "")) return false;
-  const end = tokens.findIndex(({ depth }, other) => other > at + 1 && depth === name.depth);
+  const end = closingOf(tokens, at);
   return !(tokens[end + 1]?.key === "as" && ["(", "not", "materialized"].includes(tokens[end + 2]?.key ?? ""));
 }
 

@@ -2,11 +2,13 @@
  * Checks deferred foreign keys at the end of each command.
  *
  * SQLite would check them when the platform commits the turn, and a failure there ends the node without naming a command.
- * No statement shows SQLite's own count of violations, so the check reads each child table that the command can affect.
+ * SQLite counts the violations as they arise. No statement returns that count, but the insert of a parent looks for its
+ * children only if the count is not zero. So the rows that such an insert reads show whether a command is at fault.
  */
 
 import { parentsOf } from "../../sql/definitions.ts";
-import { countOrphans, refuseNewOrphans } from "../../sql/orphans.ts";
+import { countOrphans, noOrphans, type Orphans, refuseNewOrphans } from "../../sql/orphans.ts";
+import { keyProbeTable } from "../../sql/own-names.ts";
 import { type Statement, writtenPosition } from "../../sql/statement.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
@@ -14,7 +16,8 @@ import type { Sql } from "../../state-machine.ts";
 import { messageOf } from "../base/refusals.ts";
 
 interface KeysHost {
-  readonly sql: Sql;
+  /** The node's database. */
+  readonly sql: SqlStorage;
   /** Returns the same list until a definition changes. */
   schema(): readonly SchemaEntry[];
 }
@@ -27,16 +30,18 @@ interface Child {
   readonly sources: ReadonlySet<string>;
 }
 
+/** It also resets SQLite's count of violations. */
+const endingDeferral = "PRAGMA defer_foreign_keys = OFF";
+const creatingProbe = `CREATE TABLE IF NOT EXISTS ${keyProbeTable}
+  (id INTEGER PRIMARY KEY, parent REFERENCES ${keyProbeTable} DEFERRABLE INITIALLY DEFERRED) WITHOUT ROWID`;
+
 export class DeferredKeys {
   private readonly host: KeysHost;
   private known: { readonly schema: readonly SchemaEntry[]; readonly children: readonly Child[] } | null = null;
-  /** The orphans of each child before the present command, as far as they were counted. */
-  private readonly orphans = new Map<string, number>();
-  private readonly touched = new Set<string>();
+  /** Whether the present command has written to a child or a parent of a deferred key. */
+  private hasWritten = false;
   /** Whether the present command has used `PRAGMA defer_foreign_keys`. */
   private defersAll = false;
-  /** Whether it has changed the definition of a child or a parent. */
-  private hasDefined = false;
 
   constructor(host: KeysHost) {
     this.host = host;
@@ -44,14 +49,14 @@ export class DeferredKeys {
 
   /** Whether the present command needs `check`. */
   get areTouched(): boolean {
-    return this.touched.size > 0 || this.defersAll;
+    return this.hasWritten || this.defersAll;
   }
 
-  /** Called when rows may have changed in another way than by a command. */
+  /** Called after each command, also after one that was undone. */
   reset(): void {
-    this.orphans.clear();
-    this.touched.clear();
-    [this.defersAll, this.hasDefined] = [false, false];
+    // The pragma would last for the later commands of this turn.
+    if (this.defersAll) this.host.sql.exec(endingDeferral);
+    [this.hasWritten, this.defersAll] = [false, false];
   }
 
   /** Called before each statement of a command that writes. */
@@ -60,40 +65,39 @@ export class DeferredKeys {
       this.defersAll ||= tokens.some(({ value }) => value === "defer_foreign_keys");
       return;
     }
-    for (const { name, isDeferred, sources } of this.children) {
-      if (!isDeferred && !this.defersAll) continue;
-      const named = kind === "write" ? [tokens[writtenPosition(tokens)]] : tokens;
-      if (!named.some((token) => sources.has(token?.value ?? ""))) continue;
-      if (!this.orphans.has(name)) this.orphans.set(name, this.count(name));
-      this.touched.add(name);
-      this.hasDefined ||= kind === "define";
-    }
+    const named = kind === "write" ? [tokens[writtenPosition(tokens)]] : tokens;
+    this.hasWritten ||= this.children.some(
+      ({ isDeferred, sources }) => isDeferred && named.some((token) => sources.has(token?.value ?? "")),
+    );
   }
 
   /** Throws if the command has added an orphan. */
   check(): void {
-    const { orphans, touched } = this;
-    const names = this.children.map(({ name }) => name);
-    // A table that is gone may have been renamed.
-    const isRenamed = [...touched].some((name) => !names.includes(name));
-    const checked = names.filter((name) => isRenamed || touched.has(name));
-    const after = new Map(checked.map((name) => [name, this.count(name)]));
-    refuseNewOrphans(orphans, after);
-    if (isRenamed) orphans.clear();
-    for (const [name, count] of after) orphans.set(name, count);
-    touched.clear();
-    // The pragma would last for the later commands of this turn. Its end also resets SQLite's count of violations, which
-    // stays too high if a table is renamed in place of a dropped parent.
-    if (this.defersAll || this.hasDefined) this.host.sql.exec("PRAGMA defer_foreign_keys = OFF");
-    [this.defersAll, this.hasDefined] = [false, false];
+    if (this.hasViolations) {
+      for (const { name } of this.children) refuseNewOrphans(noOrphans, this.orphansIn(name));
+      // The count stays too high if a table is renamed in place of a dropped parent.
+      this.host.sql.exec(endingDeferral);
+    }
+    this.reset();
   }
 
-  private count(table: string): number {
+  /** Whether SQLite's count of violations may be other than zero. */
+  private get hasViolations(): boolean {
+    const { sql } = this.host;
+    sql.exec(creatingProbe);
+    // The search for children needs a row to read.
+    sql.exec(`INSERT OR IGNORE INTO ${keyProbeTable} (id) VALUES (0)`);
+    const { rowsRead } = sql.exec(`INSERT INTO ${keyProbeTable} (id) VALUES (1)`);
+    sql.exec(`DELETE FROM ${keyProbeTable} WHERE id = 1`);
+    return rowsRead !== 0;
+  }
+
+  private orphansIn(table: string): Orphans {
     try {
-      return countOrphans(this.host.sql, [table]).get(table) ?? 0;
+      return countOrphans(this.host.sql as Sql, [table]);
     } catch (error) {
       // SQLite refuses each write that such a key would have to check.
-      if (messageOf(error).includes("foreign key mismatch")) return 0;
+      if (messageOf(error).includes("foreign key mismatch")) return noOrphans;
       throw error;
     }
   }

@@ -3,19 +3,17 @@
  *
  * Such SQL writes where only one node runs it, or reads the clock, chance or the past of its connection in `apply`. The
  * function that does so can also be in a default, a trigger or a view. Those are no fault until a command reaches them,
- * so SQLite is asked what the statement would call.
+ * so SQLite is asked what the statement would call. A `'now'` in a row goes unseen, because only a rewritten statement
+ * could show it, and rewriting breaks correct ones.
  */
 
 import {
-  clockMark,
   createsFromSelect,
-  hasDates,
   meansNow,
   readStatements,
   type Statement,
+  timeValues,
   varyingCalls,
-  withColumnNames,
-  withoutClock,
   writtenPosition,
 } from "../../sql/statement.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
@@ -43,17 +41,25 @@ interface Reading {
   readonly calls: readonly string[];
   readonly keeps: readonly string[];
   readonly defines: boolean;
-  /** The text that fails where a date function would read the clock. Null if it calls none. */
-  readonly clockless: string | null;
-  readonly saysNow: boolean;
-  /** The tables to which it adds a row unless it fails, as far as their definitions let it. */
-  readonly inserts: readonly string[];
+  /** The `timeValues` of the statements that run their date functions. */
+  readonly times: readonly (string | number)[];
+  /** Null unless its last statement is an `INSERT` that changes no row but those that it adds. */
+  readonly insert: Insert | null;
   /** The text with `OR ABORT` in place of `OR ROLLBACK`, which would end the node's transaction. Null if it has none. */
   readonly aborting: string | null;
 }
 
+interface Insert {
+  readonly table: string;
+  /** Whether it adds a row unless it fails, as far as the definition of the table lets it. */
+  readonly isCertain: boolean;
+}
+
+/** `lenient`: its definition or a trigger can ignore a row. `none`: an insert does not set `last_insert_rowid()`. */
+type Rowids = "strict" | "lenient" | "none";
+
 export interface SqlHost {
-  readonly storage: Pick<DurableObjectStorage, "transactionSync">;
+  readonly storage: Pick<DurableObjectStorage, "sql" | "transactionSync">;
   /** Called for a write without the right to it, whose error a promise may swallow. */
   refusedWrite(head: string): void;
   /** Throws in a batch. It is called where the outcome depends on where a command begins or ends. */
@@ -61,7 +67,6 @@ export interface SqlHost {
 }
 
 const readings = new WeakMap<object, Reading>();
-const dateIndexes = new WeakMap<object, boolean>();
 const maxExplained = 256;
 let explained = 0;
 const conflict = /(?:UNIQUE|NOT NULL|CHECK) constraint failed/;
@@ -81,15 +86,15 @@ export class GuardedSql {
   private readonly harmless = new BoundedMap<string, true>(maxExplained);
   /** Null until a command needs them, and after a definition has changed. */
   private definitions: readonly SchemaEntry[] | null = null;
-  private readonly keys = new DeferredKeys({
-    sql: { exec: (text, ...bindings) => this.run(text, false, bindings) },
-    schema: () => this.schema,
-  });
-  /** The `Reading.inserts` of the present command. */
-  private readonly inserted = new Set<string>();
+  /** For the tables of those definitions into which commands have inserted. */
+  private readonly rowids = new Map<string, Rowids>();
+  private readonly keys: DeferredKeys;
+  /** Whether the present command is certain to have set `last_insert_rowid()`. */
+  private hasInserted = false;
 
   constructor(host: SqlHost) {
     this.host = host;
+    this.keys = new DeferredKeys({ sql: host.storage.sql, schema: () => this.schema });
   }
 
   /** What `createStateMachine` receives. */
@@ -102,16 +107,21 @@ export class GuardedSql {
     this.definitions = null;
     this.harmless.clear();
     this.keys.reset();
-    this.inserted.clear();
+    this.hasInserted = false;
   }
 
   /** Called when `apply` has returned. Throws if the platform would refuse to commit its writes. */
   endCommand(): void {
-    if (this.inserted.size > 0) this.inserted.clear();
+    this.hasInserted = false;
     if (!this.keys.areTouched) return;
     this.host.requireSingle();
     this.finish();
-    this.keys.check();
+    this.isExecuting = true;
+    try {
+      this.keys.check();
+    } finally {
+      this.isExecuting = false;
+    }
   }
 
   refuse(reason: string): never {
@@ -131,6 +141,7 @@ export class GuardedSql {
   }
 
   private get schema(): readonly SchemaEntry[] {
+    if (this.definitions === null) this.rowids.clear();
     return (this.definitions ??= readSchema(this.inner as Sql));
   }
 
@@ -146,7 +157,6 @@ export class GuardedSql {
     if (reading.defines) this.harmless.clear();
     if (!isRepeated) {
       if (reading.defines) [this.kept, this.definitions] = [null, null];
-      if (reading.writes) this.keys.reset();
       return this.run(text, reading.returns, bindings);
     }
     const { statements } = reading;
@@ -160,49 +170,39 @@ export class GuardedSql {
       if (call === "last_insert_rowid" && this.hasInserted) this.host.requireSingle();
       else this.refuseCall(call, "A statement");
     }
+    if (hasNow(reading, bindings)) this.refuseCall("'now'", "A statement");
     const kept = (this.kept ??= readKept(this.inner as Sql));
     for (const name of reading.keeps) kept.add(name);
     if (kept.size > 0) this.refuseKept(last, kept, bindings);
     if (reading.writes) this.keys.before(last);
     const cursor = this.repeat<Row>(text, reading, bindings);
-    if (reading.defines) {
-      this.definitions = null;
-      this.inserted.clear();
-    }
-    for (const table of reading.inserts) this.inserted.add(table);
+    if (reading.defines) this.definitions = null;
+    this.hasInserted ||= this.hasSetRowid(reading);
     return cursor;
   }
 
-  /** Whether the present command is certain to have set `last_insert_rowid()`. */
-  private get hasInserted(): boolean {
-    return [...this.inserted].some((table) => {
-      const own = this.schema.filter(({ tbl_name: name }) => folded(name) === table);
-      const words = own.flatMap(({ sql }) => tokensOf(sql).map(({ key }) => key)).join(" ");
-      return own.length > 0 && !/^create (?:view|virtual)|\bwithout rowid\b|\bignore\b/.test(words);
-    });
+  /** Whether the statement that has just run is certain to have set `last_insert_rowid()`. */
+  private hasSetRowid({ insert, returns }: Reading): boolean {
+    if (insert === null) return false;
+    const { schema } = this;
+    const rowids = this.rowids.get(insert.table) ?? rowidsOf(schema, insert.table);
+    this.rowids.set(insert.table, rowids);
+    if (rowids === "none") return false;
+    if (insert.isCertain && rowids === "strict") return true;
+    // Unlike `rowsWritten`, this leaves out the rows of triggers. But SQLite sets it only when the statement has ended.
+    return !returns && this.run("SELECT changes() AS count", false, []).toArray()[0]?.["count"] !== 0;
   }
 
   /** Runs a statement that every node runs. */
   private repeat<Row extends SqlRow>(text: string, reading: Reading, bindings: Bindings): SqlCursor<Row> {
-    const { aborting, clockless } = reading;
-    // A changed call would not use its index. SQLite lets no `'now'` into such an index.
-    const mayReadClock = clockless !== null && (reading.saysNow || bindings.some(meansNow) || !this.indexesDates);
+    const { aborting } = reading;
     try {
-      return this.run(mayReadClock ? clockless : (aborting ?? text), reading.returns, bindings);
+      return this.run(aborting ?? text, reading.returns, bindings);
     } catch (error) {
-      if (messageOf(error).includes(clockMark)) this.refuseCall("'now'", "A statement");
       const isRolledBack = (aborting !== null && conflict.test(messageOf(error))) || this.hasEndedTransaction(error);
       if (isRolledBack) this.refusal ??= error as Error;
       throw error;
     }
-  }
-
-  private get indexesDates(): boolean {
-    const { schema } = this;
-    const found =
-      dateIndexes.get(schema) ?? schema.some(({ type, sql }) => type === "index" && hasDates(tokensOf(sql)));
-    dateIndexes.set(schema, found);
-    return found;
   }
 
   /** After an error that has ended the transaction, workerd fails each new savepoint with that error. */
@@ -246,26 +246,15 @@ export class GuardedSql {
   }
 }
 
-/** Runs a text as it is, and calls `found` if a value such as `'now'` makes one of its writes read the clock. */
-export function execWatchingDates<Row extends SqlRow>(
-  sql: Sql,
-  text: string,
-  bindings: Bindings,
-  found: () => void,
-): SqlCursor<Row> {
-  const { statements, clockless, writes } = readingOf(text);
-  if (clockless === null || !writes) return sql.exec(text, ...bindings);
-  if (statements.length > 1) {
-    for (const earlier of statements.slice(0, -1)) execWatchingDates(sql, earlier.text, [], found).toArray();
-    return execWatchingDates(sql, (statements.at(-1) as Statement).text, bindings, found);
-  }
-  try {
-    return sql.exec(clockless, ...bindings);
-  } catch (error) {
-    if (!messageOf(error).includes(clockMark)) throw error;
-    found();
-    return sql.exec(text, ...bindings);
-  }
+/** Whether a write of a text passes a value such as `'now'` to a date function, as a literal or a binding. */
+export function writesNow(text: string, bindings: Bindings): boolean {
+  return readStatements(text).some(
+    (one, at, { length }) => one.kind === "write" && hasNow(readingOf(one.text), at === length - 1 ? bindings : []),
+  );
+}
+
+function hasNow({ times }: Reading, bindings: Bindings): boolean {
+  return times.some((time) => meansNow(typeof time === "number" ? bindings[time] : time));
 }
 
 /** Whether the writes of a text call a function that always reads the clock or chance, also through a definition. */
@@ -346,25 +335,25 @@ function read(statements: readonly Statement[]): Reading {
     calls: callsIn(computing),
     keeps: callsIn(statements.filter((one) => !computes(one))),
     defines: statements.some(({ kind }) => kind === "define"),
-    clockless: computing.some(({ tokens }) => hasDates(tokens)) ? aborting.map(clocklessOf).join(";\n") : null,
-    inserts: statements.flatMap(insertedBy),
-    saysNow: computing.some(({ tokens }) => tokens.some(({ kind, value }) => kind === "string" && meansNow(value))),
+    times: computing.flatMap(timeValues),
+    insert: insertOf(statements.at(-1) as Statement),
     aborting: statements.some(({ text }, at) => text !== aborting[at]) ? aborting.join(";\n") : null,
   };
 }
 
-function clocklessOf(text: string): string {
-  const statementOf = (one: string): Statement => readStatements(one)[0] as Statement;
-  const statement = statementOf(text);
-  return computes(statement) ? withoutClock(statementOf(withColumnNames(statement))) : text;
+/** An `INSERT` can succeed without a new row if it selects its rows, or if it has a way out of conflicts. */
+function insertOf({ kind, tokens }: Statement): Insert | null {
+  const words = tokens.flatMap(({ key, depth }) => (depth === 0 ? key : [])).join(" ");
+  if (kind !== "write" || !/\binto\b/.test(words) || /\bdo update\b/.test(words)) return null;
+  const isCertain = !/\b(?:ignore|conflict|select|except|intersect)\b/.test(words);
+  return { table: tokens[writtenPosition(tokens)]?.value ?? "", isCertain };
 }
 
-/** An `INSERT` can succeed without a new row if it selects its rows, or if it has a way out of conflicts. */
-function insertedBy({ kind, tokens }: Statement): readonly string[] {
-  const words = tokens.flatMap(({ key, depth }) => (depth === 0 ? key : [])).join(" ");
-  const isCertain =
-    kind === "write" && /\binto\b.* values\b/.test(words) && !/\b(?:ignore|conflict|select)\b/.test(words);
-  return isCertain ? [tokens[writtenPosition(tokens)]?.value ?? ""] : [];
+function rowidsOf(schema: readonly SchemaEntry[], table: string): Rowids {
+  const own = schema.filter(({ tbl_name: name }) => folded(name) === table);
+  const words = own.flatMap(({ sql }) => tokensOf(sql).map(({ key }) => key)).join(" ");
+  if (own.length === 0 || /^create (?:view|virtual)|\bwithout rowid\b/.test(words)) return "none";
+  return /\bignore\b/.test(words) ? "lenient" : "strict";
 }
 
 /** Whether a statement evaluates its expressions. A definition only stores them. */

@@ -14,7 +14,7 @@ import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, StateMachine } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Bindings } from "../base/machine-sql.ts";
-import { execWatchingDates, writesVarying } from "../guard/guarded-sql.ts";
+import { writesNow, writesVarying } from "../guard/guarded-sql.ts";
 import type { StartWorld } from "../guard/machine-guard.ts";
 import type { StateRecord } from "./state-record.ts";
 
@@ -152,13 +152,12 @@ export class MachineStart {
     if (this.skipped.has(text) || this.repeatsFirstRows(text, hash)) return sql.exec("SELECT 1 WHERE 0");
     const total = (): unknown => sql.exec("SELECT total_changes() AS total").toArray()[0]?.["total"];
     const before = total();
-    let readsClock = false as boolean;
-    const cursor = execWatchingDates<Row>(machineSql, text, bindings, () => (readsClock = true));
+    const cursor = machineSql.exec<Row>(text, ...bindings);
     this.writes.set(hash, true);
     if (total() === before) return cursor;
-    const varies =
-      readsClock || (this.varying === null && !this.changes.has(text) && writesVarying(sql, text, bindings));
-    if (varies) this.varying ??= text;
+    const varies = (): boolean =>
+      writesNow(text, bindings) || (!this.changes.has(text) && writesVarying(sql, text, bindings));
+    if (this.varying === null && varies()) this.varying = text;
     this.noteChange(text, hash);
     return cursor;
   }
