@@ -5,8 +5,6 @@ import { expirationOf } from "../../src/binding/kv-rules.ts";
 
 test("a put refuses ttlMs if the key would never expire, and ignores other unknown options", () => {
   const expirationFor = (options: object) => expirationOf(options, 1_000_000);
-  expect(() => expirationFor({ ttlMs: 60_000 })).toThrow(
-    expect.objectContaining({ error: expect.objectContaining({ message: expect.stringContaining("expirationTtl") }) }),
-  );
+  expect(() => expirationFor({ ttlMs: 60_000 })).toThrow("expirationTtl");
   expect([{ ttlMs: 60_000, expirationTtl: 60 }, { ttl: 0 }].map(expirationFor)).toEqual([1060, undefined]);
 });

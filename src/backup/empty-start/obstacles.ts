@@ -138,7 +138,7 @@ function awaitsRestore(lost: string, called: string): Refusal {
     lost === called ? cause : `${cause} Until that is settled, ${called} does not start empty either.`,
     `With API_TOKEN, run \`raftctl --group ${lost} restore --into ${lost}\` (POST /v1/groups/${lost}/restore?into=${lost}),`,
     "or `raftctl restore --all-groups` in a new deployment.",
-    `To start without its data, run ${acceptance(lost)} (POST /v1/groups/${lost}/accept-empty).`,
+    `To start without its data, or before a restore from a file, run ${acceptance(lost)} (POST /v1/groups/${lost}/accept-empty).`,
     "If you have changed the Worker's name or RAFT_JURISDICTION, undo that instead.",
   ].join(" ");
   return { code: "awaits_restore", message, ambiguous: false };
