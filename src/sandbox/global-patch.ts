@@ -12,7 +12,7 @@ import { endLostRun } from "./lost-run.ts";
 export type Lender = Pick<Loan, "lend" | "replace">;
 
 export class Loan {
-  private readonly undo: (() => void)[] = [];
+  protected readonly undo: (() => void)[] = [];
 
   get isOpen(): boolean {
     return this.undo.length > 0;
@@ -23,17 +23,26 @@ export class Loan {
    * calls whatever function the property has then.
    */
   lend(owner: object, name: string, during: (...args: never[]) => unknown): void {
-    const present = (): typeof during => (this.isOpen ? during : (Reflect.get(owner, name) as typeof during));
-    const value = function (...args: unknown[]): unknown {
+    const before = Reflect.get(owner, name) as typeof during;
+    let isPassing = false;
+    const value = (...args: unknown[]): unknown => {
       endLostRun();
-      return Reflect.apply(present(), owner, args) as unknown;
+      if (this.isOpen) return Reflect.apply(during, owner, args);
+      // The property may now have this replacement, or a wrapper of it.
+      if (isPassing) return Reflect.apply(before, owner, args);
+      isPassing = true;
+      try {
+        return Reflect.apply(Reflect.get(owner, name) as typeof during, owner, args);
+      } finally {
+        isPassing = false;
+      }
     };
     this.define(owner, name, { value, writable: true });
   }
 
   /** Like `lend`, for a global that is an object or a class. */
-  replace(owner: object, name: string, during: unknown): void {
-    let value = during;
+  replace(owner: object, name: string, during: object): void {
+    let value: unknown = during;
     const get = (): unknown => {
       endLostRun();
       return this.isOpen ? value : Reflect.get(owner, name);
@@ -41,7 +50,7 @@ export class Loan {
     this.define(owner, name, { get, set: (next: unknown) => void (value = next) });
   }
 
-  private define(owner: object, name: string, property: PropertyDescriptor): void {
+  protected define(owner: object, name: string, property: PropertyDescriptor): void {
     const before = Object.getOwnPropertyDescriptor(owner, name);
     Object.defineProperty(owner, name, { ...property, configurable: true, enumerable: before?.enumerable ?? true });
     this.undo.push(() => {

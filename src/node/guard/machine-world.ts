@@ -1,9 +1,9 @@
 /** Lets the globals of the isolate show the world of a state machine while that runs. */
 
-import { intercept, type Lender } from "../../sandbox/global-patch.ts";
+import { intercept } from "../../sandbox/global-patch.ts";
 import { endLostRun, openRun } from "../../sandbox/lost-run.ts";
 import { closingWaysOut, lendTimeAndChance, type World } from "../../sandbox/same-world.ts";
-import { StandingLoan } from "../../sandbox/standing-loan.ts";
+import { SwappingLoan } from "../../sandbox/swapping-loan.ts";
 
 /** The state machine that is running. */
 export interface Visitor {
@@ -15,44 +15,31 @@ export interface Visitor {
 }
 
 let present: Visitor | undefined;
-let presentWorld: World;
-/** Made at the first start of a state machine, so that an isolate without one keeps its globals as they are. */
-let loans: Readonly<Record<"timeAndChance" | "waysOut", StandingLoan>> | undefined;
+let isWaitingClosed = false;
 
 /** @param isClosed whether the network and waiting are refused too */
 export function inWorld<Result>(visitor: Visitor, world: World, isClosed: boolean, work: () => Result): Result {
+  const loan = new SwappingLoan();
+  const restore = (): void => {
+    present = undefined;
+    loan.end();
+  };
   const leave = openRun({ useStorage: visitor.useStorage, restore });
   try {
-    if (loans?.timeAndChance.isIntact !== true || !loans.waysOut.isIntact) loans = lendGlobals();
+    lendTimeAndChance(loan, world);
+    const date = followingNow(Date);
+    loan.swap(Date.prototype, "constructor", date);
+    loan.swap(globalThis, "Date", date);
+    if (isClosed) {
+      closeWaysOut(loan);
+      closeWaiting(loan);
+    }
     present = visitor;
-    presentWorld = world;
-    loans.timeAndChance.isOpen = true;
-    loans.waysOut.isOpen = isClosed;
+    isWaitingClosed = isClosed;
     return work();
   } finally {
     leave();
   }
-}
-
-function restore(): void {
-  present = undefined;
-  if (loans === undefined) return;
-  loans.timeAndChance.isOpen = false;
-  loans.waysOut.isOpen = false;
-}
-
-function lendGlobals(): NonNullable<typeof loans> {
-  const [timeAndChance, waysOut] = [new StandingLoan(), new StandingLoan()];
-  lendTimeAndChance(timeAndChance, {
-    timeMs: () => presentWorld.timeMs(),
-    chance: (isSecret) => presentWorld.chance(isSecret),
-  });
-  const date = followingNow(Date);
-  timeAndChance.replace(Date.prototype, "constructor", date);
-  timeAndChance.replace(globalThis, "Date", date);
-  closeWaysOut(waysOut);
-  closeWaiting(waysOut);
-  return { timeAndChance, waysOut };
 }
 
 const advice = "Use it in the Worker, and put the outcome into the command.";
@@ -61,29 +48,39 @@ const closeWaysOut = closingWaysOut((name) =>
 );
 
 /** Closes the globals whose work would end after `apply` has returned. */
-function closeWaiting(loan: Lender): void {
-  const refuse = (name: string): void => {
-    if (!isInWorld()) return;
-    present?.refuse(`apply() can't use ${name}, because it must finish without waiting. ${advice}`);
-  };
+function closeWaiting(loan: SwappingLoan): void {
   const startTimer = setTimeout;
   loan.lend(globalThis, "setTimeout", (...args) => {
-    refuse("setTimeout");
+    refuseWaiting("setTimeout");
     return Reflect.apply(startTimer, undefined, args);
   });
-  // A library may keep this object, so it works again after the loan.
-  const subtle = new Proxy(crypto.subtle, {
-    get(real, name) {
-      const member: unknown = Reflect.get(real, name);
+  // A mock hides the getter that is wrapped below.
+  if (Object.hasOwn(crypto, "subtle")) loan.swap(crypto, "subtle", withoutWaiting(crypto.subtle));
+}
+
+function refuseWaiting(name: string): void {
+  if (!isWaitingClosed || !isInWorld()) return;
+  present?.refuse(`apply() can't use ${name}, because it must finish without waiting. ${advice}`);
+}
+
+/** A library may keep the result, so it works again after the loan. */
+function withoutWaiting(subtle: object): object {
+  return new Proxy(subtle, {
+    get(_, name) {
+      const member: unknown = Reflect.get(subtle, name);
       if (typeof member !== "function") return member;
       return (...args: unknown[]): unknown => {
-        if (name !== "timingSafeEqual") refuse(`crypto.subtle.${String(name)}`);
-        return Reflect.apply(member, real, args);
+        if (name !== "timingSafeEqual") refuseWaiting(`crypto.subtle.${String(name)}`);
+        return Reflect.apply(member, subtle, args);
       };
     },
   });
-  loan.replace(crypto, "subtle", subtle);
 }
+
+// A getter has no value to swap, so it is wrapped for good.
+intercept(Object.getPrototypeOf(crypto) as object, "subtle", (real) =>
+  isInWorld() ? withoutWaiting(real() as object) : real(),
+);
 
 /** Whether the code that is running is a state machine's, in its world. */
 function isInWorld(): boolean {
@@ -92,13 +89,17 @@ function isInWorld(): boolean {
 }
 
 // A module can keep one of these functions before any loan has replaced it, so they are wrapped when the library loads.
-for (const [owner, name] of [
-  [Math, "random"],
-  [Date, "now"],
-  [crypto, "randomUUID"],
+for (const [global, name] of [
+  ["Math", "random"],
+  ["Date", "now"],
+  ["crypto", "randomUUID"],
 ] as const) {
+  // Fake timers replace the owner too.
+  const presentOwner = (): object => Reflect.get(globalThis, global) as object;
+  const owner = presentOwner();
   const real = Reflect.get(owner, name) as () => unknown;
-  const value = (): unknown => Reflect.apply(isInWorld() ? (Reflect.get(owner, name) as typeof real) : real, owner, []);
+  const value = (): unknown =>
+    Reflect.apply(isInWorld() ? (Reflect.get(presentOwner(), name) as typeof real) : real, owner, []);
   Object.defineProperty(owner, name, { value, configurable: true, writable: true });
 }
 
