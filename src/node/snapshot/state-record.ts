@@ -25,7 +25,7 @@ export interface Past {
 /** What a node knows about its own copy. */
 export interface OwnPast extends Past {
   /**
-   * The tables that snapshots are known to have carried. Of any other table, this node may have the only whole copy. Null
+   * The tables that snapshots are known to have carried. Of any other inherited table, this node may have the only whole copy. Null
    * if it has no such copy.
    */
   readonly carried: readonly string[] | null;
