@@ -12,7 +12,6 @@ import { keyProbeTable } from "../../sql/own-names.ts";
 import { type Statement, writtenPosition } from "../../sql/statement.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
 import { messageOf } from "../base/refusals.ts";
 
 interface KeysHost {
@@ -94,7 +93,7 @@ export class DeferredKeys {
 
   private orphansIn(table: string): Orphans {
     try {
-      return countOrphans(this.host.sql as Sql, [table]);
+      return countOrphans(this.host.sql, [table]);
     } catch (error) {
       // SQLite refuses each write that such a key would have to check.
       if (messageOf(error).includes("foreign key mismatch")) return noOrphans;
