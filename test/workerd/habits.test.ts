@@ -20,7 +20,8 @@ function rowsOf({ sql }: DurableObjectStorage): unknown {
 }
 
 test.each(Object.keys(habits))("methods %s", async (habit) => {
-  const [plain, expected] = await runInDurableObject(GATE.getByName("plain"), (_, { storage }) => {
+  // A plain object that has left memory survives the reset, so each case has its own.
+  const [plain, expected] = await runInDurableObject(GATE.getByName(habit), (_, { storage }) => {
     for (const definition of definitions) storage.sql.exec(definition);
     const { sql } = storage;
     const result = habits[habit]?.({ sql, transactionSync: (work) => storage.transactionSync(work) });
