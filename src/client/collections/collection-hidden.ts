@@ -6,11 +6,13 @@
  * field only if it has that field's mark, is the whole value, or lies in an unchanged field of the whole value.
  *
  * A deep clone or a literal has no marks, and looks like a new object. If it may stand for an object with hidden data,
- * the update is refused.
+ * the update is refused. Leaves that the schema has replaced can do without marks (`collection-replaced.ts`).
  */
 
 import type { Digits } from "./collection-digits.ts";
+import type { Hidden, Placed, Stranger } from "./collection-fields.ts";
 import {
+  addTo,
   fieldAt,
   fieldOf,
   type Fields,
@@ -20,35 +22,17 @@ import {
   type Path,
   setField,
   shapeOf,
+  sortedText,
 } from "./collection-paths.ts";
+import { elementOf, findLeaves, originsOf } from "./collection-replaced.ts";
 import { exactText, isRounded, JsonText } from "../base/digits.ts";
 import { isObject } from "../base/json.ts";
 
-/** A field whose stored JSON differs from what a write of the schema's output would store. */
-export interface Hidden {
-  /** Where the field was before the update. */
-  readonly path: Path;
-  readonly name: string;
-  /** The JSON of the schema's output for the object that has the field. */
-  readonly owner: Fields;
-  /** The schema's output for the field, and its JSON. Both are undefined if the schema strips the field. */
-  readonly read: unknown;
-  readonly shown: unknown;
-  readonly stored: unknown;
-  /** False if only the form differs, as for `1.10`, a default or the order of a list. Such a field causes no refusal. */
-  readonly isLoss: boolean;
-}
-
-export interface Placed {
-  readonly field: Hidden;
-  /** Where the field is after the update. */
-  readonly to: Path;
-  /** Whether the function has left the field alone, but the schema has given it a new value. */
-  readonly isComputed: boolean;
-}
-
-/** Why an update is refused: a copy may have lost hidden data, or a field has changed that was shown only in part. */
-export type Refuse = (path: Path, reason: "copy" | "part") => never;
+/**
+ * Why an update is refused: a copy may have lost hidden data or a replaced leaf, elements of a list read alike, or a
+ * field has changed that was shown only in part.
+ */
+export type Refuse = (path: Path, reason: "copy" | "leaf" | "alike" | "part") => never;
 
 /** The name of the field in which the whole value lies, so that it has an owner too. It is not part of any path. */
 const whole = "";
@@ -87,11 +71,11 @@ export class HiddenFields {
     const shown = fieldOf(owner, name);
     if (this.#canSplit(read, shown, stored, name)) return this.#mark(read, shown, stored, path);
     const isLoss = hides(shown, stored, true);
-    const field = { path, name, owner, read, shown, stored, isLoss };
+    const field = { path, name, owner, read, shown, stored, isLoss, isSeen: isLoss && this.#isSeen(shown, stored) };
     if (stored === undefined) {
       // The whole value is written in any case, so its own fields get their defaults.
       if (shown !== undefined && path.length > 1) {
-        this.#missing.set(owner, [...(this.#missing.get(owner) ?? []), field]);
+        addTo(this.#missing, owner, field);
         this.#all.push(field);
       }
     } else if (
@@ -129,6 +113,12 @@ export class HiddenFields {
     }
     this.#originals.set(copy, owner);
     return copy;
+  }
+
+  #isSeen(shown: unknown, stored: unknown): boolean {
+    if (!Array.isArray(stored)) return shown !== undefined && isReplaceable(stored);
+    if (!Array.isArray(shown) || shown.length !== stored.length || this.#rearranged.has(shown)) return false;
+    return stored.every((one, at) => this.#isSeen(shown[at], one));
   }
 
   #isAmbiguous(stored: unknown, name: string): boolean {
@@ -180,7 +170,14 @@ export class HiddenFields {
       const isSame = isEqual(made, field.shown);
       if (isSame || (given === field.read && given !== undefined && !isObject(given))) {
         placed.push({ field, to, isComputed: !isSame });
-      } else if (field.isLoss && !isReplaceable(field.stored)) this.#refuse(field.path, "part");
+      } else if (field.isLoss && !field.isSeen && !isReplaceable(field.stored)) {
+        this.#refuse(field.path, "part");
+      } else if (field.isSeen && Array.isArray(field.stored) && Array.isArray(made)) {
+        const refuse = (at: number): never => this.#refuse([...field.path, at], "alike");
+        for (const [at, from] of originsOf(field.shown as unknown[], field.stored, made, refuse).entries()) {
+          if (from !== -1) placed.push({ field: elementOf(field, from), to: [...to, at], isComputed: false });
+        }
+      }
     };
     const visit = (given: unknown, made: unknown, path: Path, isInNew = false): void => {
       if (!isObject(given)) return;
@@ -207,7 +204,7 @@ export class HiddenFields {
           const field = this.#marksOf(one).find(({ isLoss }) => isLoss);
           if (field !== undefined) this.#refuse(field.path, "part");
           if (!this.#isKnown(one)) {
-            const stranger = { json: JSON.parse(lossyText(one)) as Fields, path: [...path, 0] };
+            const stranger = { json: JSON.parse(lossyText(one)) as Fields, path: [...path, 0], isMoved: true };
             strangers.push(stranger);
             if (this.#isNew(one)) wholes.push(stranger.json);
           }
@@ -221,13 +218,27 @@ export class HiddenFields {
     const stays = ({ path }: Hidden): boolean =>
       path.length > 0 && (unchanged.has(undefined) || (path.length === 1 ? isWholeNew : unchanged.has(path[0])));
     for (const field of this.#all.filter(stays)) {
+      const made = fieldAt(json, field.path);
+      if (field.isSeen && !Array.isArray(field.stored) && carried.has(field) && !isEqual(made, field.shown)) continue;
       // The original has moved elsewhere, so the object in its place may be its clone or a new one.
-      if (field.isLoss && carried.has(field)) this.#refuse(field.path, "copy");
-      carry(field, fieldAt(result, field.path), fieldAt(json, field.path), field.path);
+      if (field.isLoss && carried.has(field)) this.#refuseCopy(field);
+      carry(field, fieldAt(result, field.path), made, field.path);
+    }
+    const seen = this.#all.filter(({ isSeen }) => isSeen);
+    const lost = new Set(seen.filter((field) => !carried.has(field)));
+    if (strangers.length > 0 && lost.size > 0) {
+      const old = { json: this.#shown, objects: objectsIn(this.#shown), seen };
+      const { byPath, byValue } = findLeaves(old, [...lost], strangers, (field) => this.#refuseCopy(field));
+      for (const field of byPath) carry(field, fieldAt(result, field.path), fieldAt(json, field.path), field.path);
+      for (const one of byValue) placed.push(one);
     }
     if (strangers.length > 0) this.#refuseLost(strangers, carried);
-    if (wholes.length > 0) this.#refuseClones(wholes);
+    if (wholes.length > 0) this.#refuseClones(wholes, lost);
     return placed;
+  }
+
+  #refuseCopy({ path, shown }: Hidden): never {
+    return this.#refuse(path, shown === undefined ? "copy" : "leaf");
   }
 
   /** Whether this is the whole value or one of its fields, and a deep clone or a literal that equals the old one. */
@@ -243,34 +254,28 @@ export class HiddenFields {
     const shapes = new Set(nested.map(({ path }) => shapeOf(path)));
     const namesOfWhole = strangers[0]?.path.length === 0 ? namesIn(strangers[0].json) : undefined;
     for (const field of this.#all) {
-      if (!field.isLoss || carried.has(field)) continue;
+      if (!field.isLoss || field.isSeen || carried.has(field)) continue;
       const own = Object.keys(field.owner);
       const sharesName = own.length === 0 ? nested.length > 0 : own.some((name) => names.has(name));
       if (sharesName || shapes.has(shapeOf(field.path.slice(0, -1))) || namesIn(field.owner) === namesOfWhole) {
-        this.#refuse(field.path, "copy");
+        this.#refuseCopy(field);
       }
     }
   }
 
-  /** Refuses the update if a new object equals one that has hidden data at any depth. */
-  #refuseClones(wholes: readonly Fields[]): void {
+  /** Refuses the update if a new object equals one that has hidden data at any depth, except the `settled` fields. */
+  #refuseClones(wholes: readonly Fields[], settled: ReadonlySet<Hidden>): void {
     const texts = new Set(wholes.map(sortedText));
     const seen = new Set<unknown>();
-    for (const { path, isLoss } of this.#all) {
+    for (const field of this.#all) {
       let outer = this.#shown;
-      for (const name of isLoss ? path : []) {
-        if (isRecord(outer) && !seen.has(outer) && texts.has(sortedText(outer))) this.#refuse(path, "copy");
+      for (const name of field.isLoss && !settled.has(field) ? field.path : []) {
+        if (isRecord(outer) && !seen.has(outer) && texts.has(sortedText(outer))) this.#refuseCopy(field);
         seen.add(outer);
         outer = fieldOf(outer, name);
       }
     }
   }
-}
-
-/** An object of the result that is new, or a copy without marks. */
-interface Stranger {
-  readonly json: Fields;
-  readonly path: Path;
 }
 
 /** Whether the stored JSON has anything that the shown value lacks. Defaults and digits do not count. */
@@ -293,14 +298,6 @@ export function isReplaceable(stored: unknown): boolean {
 
 function namesIn(object: Fields): string {
   return lossyText(Object.keys(object).sort());
-}
-
-/** A text that is the same for equal JSON, whatever the order of its fields. */
-function sortedText(json: unknown): string {
-  if (Array.isArray(json)) return `[${json.map(sortedText).join()}]`;
-  if (!isRecord(json)) return lossyText(json);
-  const names = Object.keys(json).sort();
-  return `{${names.map((name) => JSON.stringify(name) + sortedText(json[name])).join()}}`;
 }
 
 function objectsIn(value: unknown, found: Fields[] = []): Fields[] {

@@ -283,6 +283,80 @@ test("an update equals the change of the stored JSON for numbers that parse alik
   );
 });
 
+/** Each has stored leaves that read differently from each other, and a new leaf. */
+const replacing: [string, z.ZodType, unknown[], unknown][] = [
+  ["lower case", z.string().trim().toLowerCase(), ["Red", " green", "blue", "GRAY "], "new"],
+  ["dates", z.coerce.date(), ["2026-01-01", "2026-01-02T00:00:00Z", new Date(5).toJSON()], new Date(0).toJSON()],
+  ["coerced numbers", z.coerce.number(), ["1", "2.50", 3, "#4.0"], 9],
+  ["fallbacks", z.enum(["free", "pro", "max", "new"]).catch("free"), ["team", "pro", "max"], "new"],
+];
+const listChanges: Change[] = [
+  (list, at, fresh) => list.toSpliced(at, 0, fresh),
+  (list, at, fresh) => list.toSpliced(at, 1, fresh),
+  (list, at) => list.toSpliced(at, 1),
+  (list) => list.toReversed(),
+  () => [],
+];
+const leafChanges: Change[] = [
+  ...listChanges.flatMap((change): Change[] => [
+    (old, at, fresh) => ({ ...old, list: change(old.list, at, fresh) }),
+    (old, at, fresh) => ({ ...old, box: { leaf: old.box.leaf, list: change(old.box.list, at, fresh) } }),
+  ]),
+  (old, _, fresh) => ({ ...old, box: { leaf: fresh, list: [] } }),
+  (old, _, fresh) => ({ ...old, rows: old.rows.map(() => ({ cell: fresh, count: 1 })) }),
+];
+const rebuilding = listChanges.slice(2).map((change): Change => (old, at) => ({
+  ...old,
+  rows: change(old.rows, at, null).map(({ cell, count }: Any, index: number) => ({ cell, count: count + index })),
+}));
+
+test.each(replacing)("with %s, an update equals the change of the stored JSON", (name, leaf, leaves, fresh) => {
+  const schema = z.object({
+    list: z.array(leaf),
+    box: z.object({ leaf, list: z.array(leaf) }),
+    rows: z.array(z.object({ cell: leaf, count: z.number() })),
+  });
+  const some = fc.shuffledSubarray(leaves);
+  const rows = some.map((all) => all.map((cell) => ({ cell, count: 0 })));
+  // A fallback in a rebuilt object does not tell from which object it comes.
+  const isFallback = name === "fallbacks";
+  const boxes = fc.record({ leaf: fc.constantFrom(...leaves), list: some });
+  const values = fc
+    .record({ list: some, box: boxes, rows })
+    .filter(({ list, box }) => !isFallback || !list.includes("team") || !box.list.includes("team"));
+  const steps = fc.array(fc.tuple(fc.constantFrom(...leafChanges, ...(isFallback ? [] : rebuilding)), fc.nat(4)), {
+    minLength: 1,
+    maxLength: 3,
+  });
+  return fc.assert(
+    fc.asyncProperty(values, steps, async (stored, chosen) => {
+      const change = (first: Any) => chosen.reduce((value, [step, at]) => step(value, at, fresh), first);
+      expect((await updated(schema, stored, change)).json).toEqual(change(stored));
+    }),
+    { seed: 1, numRuns: isLong ? 2000 : 150 },
+  );
+});
+
+test("an update equals the change of the stored JSON for leaves that read alike, unless it refuses", async () => {
+  const schema = z.array(z.enum(["free", "pro", "max"]).catch("free"));
+  const lists = fc.array(fc.constantFrom("team", "gold", "free", "pro", "max"), { maxLength: 5 });
+  // No list shows whether a leaf was replaced by one that reads alike, or has traded places with it.
+  const changes = fc.constantFrom(...listChanges.filter((_, kind) => kind !== 1 && kind !== 3));
+  let kept = 0;
+  await fc.assert(
+    fc.asyncProperty(lists, changes, fc.nat(5), fc.constantFrom("free", "pro"), async (stored, change, at, fresh) => {
+      const result = await updated(schema, stored, (list) => change(list, at, fresh)).catch((error: unknown) => {
+        if (!hasCode(error, "hidden_data")) throw error;
+      });
+      if (result === undefined) return;
+      expect(result.json).toEqual(change(stored, at, fresh));
+      kept += 1;
+    }),
+    { seed: 1, numRuns: 300 },
+  );
+  expect(kept).toBeGreaterThan(240);
+});
+
 const item = z.object({ sku: z.string(), count: z.number() });
 const items = z.array(item);
 const [tea, jam] = [
@@ -331,6 +405,35 @@ test.each<Case>([
     items,
     [tea, tea, { ...tea, note: 2 }],
     (all) => all.filter((one: Any) => isDeepStrictEqual(one, all[0])),
+  ],
+  ["adds to a list with several fallbacks", plans, ["team", "free", "gold"], (all) => [...all, "pro"]],
+  [
+    "adds a row to nested lists with fallbacks",
+    z.array(plans),
+    [["team"], ["pro"]],
+    (all) => [["free", "pro"], ...all],
+  ],
+  [
+    "rebuilds elements with lists in lower case",
+    z.array(z.object({ tags: z.array(z.string().toLowerCase()) })),
+    [{ tags: ["Red", "a"] }, { tags: ["B", "Red"] }],
+    (all) => all.map(({ tags }: Any) => ({ tags: [...tags, "c"] })),
+  ],
+  [
+    "changes a clone of a list with replaced leaves",
+    z.array(z.object({ name: z.string().trim(), plan: plans.element })),
+    [
+      { name: " a", plan: "pro" },
+      { name: " b", plan: "team" },
+      { name: " c", plan: "pro" },
+    ],
+    (all) => structuredClone(all).with(0, { name: "d", plan: "pro" }),
+  ],
+  [
+    "moves the whole value into a literal with another trimmed text",
+    z.object({ name: z.string().trim(), former: z.object({ name: z.string().trim() }).optional() }),
+    { name: " a" },
+    (former) => ({ name: "b", former }),
   ],
   ["reverses long numbers", z.array(z.number()), ["#9007199254740993", "#-0", "#1E2"], (all) => all.toReversed()],
   ["adds to a list of long numbers", z.array(z.number()), [long, "#0.1234567890123456789012"], (all) => [1, ...all]],
@@ -387,13 +490,6 @@ test.each<[...Case, field: string]>([
     "open.note",
   ],
   [
-    "changes a list with fallbacks",
-    boardOf(plans),
-    { open: ["team", "gold"], done: [] },
-    (old) => ({ ...old, open: old.open.slice(1) }),
-    "open",
-  ],
-  [
     "changes a list that the schema filters",
     items.transform((all) => all.filter(({ count }) => count > 0)),
     [tea, jam],
@@ -428,6 +524,25 @@ test.each<[...Case, field: string]>([
     message: expect.stringMatching(/looseObject|as strings/),
     facts: { key: "k", field },
   });
+});
+
+const members = z.array(z.object({ name: z.string().toLowerCase(), plan: plans.element }));
+const rebuilt = (all: Any[]) => all.map(({ name, plan }) => ({ name, plan }));
+const upgraded = (all: Any[]) => all.map(({ name }) => ({ name, plan: "free" }));
+const renamed = (all: Any[]) => all.map(({ plan }) => ({ name: "b", plan }));
+const ada = { name: "Ada", plan: "pro" };
+
+test.each<[...Case, field: string, remedy: string]>([
+  ["removes one of two fallbacks", plans, ["team", "gold"], (all) => all.slice(1), "[0]", "all of them"],
+  ["reorders two fallbacks", plans, ["team", "gold", "pro"], (all) => all.toReversed(), "[0]", "all of them"],
+  ["changes a row with a fallback", z.array(plans), [["team"]], ([row]) => [[...row, "pro"]], "[0]", "all of them"],
+  ["rebuilds an element with a fallback", members, [{ name: "a", plan: "team" }], renamed, "[0].plan", "spread"],
+  ["rebuilds elements that read alike", members, [ada, { ...ada, name: "ADA" }], upgraded, "[0].name", "spread"],
+  ["puts a literal beside its original", members, [ada], (all) => [...all, ...rebuilt(all)], "[0].name", "spread"],
+])("an update that %s is refused, and advises no loose schema", async (_, schema, stored, change, field, remedy) => {
+  const refusal: Any = await updated(schema, stored, change).catch((error: unknown) => error);
+  expect(refusal).toMatchObject({ code: "hidden_data", message: expect.stringContaining(remedy), facts: { field } });
+  expect(refusal.message).not.toContain("loose");
 });
 
 test("if nothing is hidden, the function gets objects without symbols", async () => {
