@@ -327,8 +327,8 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await fetch(new URL("backups", source), { method: "POST" });
     await fetch(target, { method: "PUT", body: "live" });
     const page = await open("#/backups?group=shelf");
-    await page.getByText("This group is not in RAFT_BACKUP_PLAN").waitFor();
     await page.getByRole("button", { name: "Restore…" }).click();
+    expect(await page.getByText("This group is not in RAFT_BACKUP_PLAN").count()).toBe(0);
     await page.getByRole("button", { name: "Restore", exact: true }).click();
     await page.getByText("shelf-restored has keys already").waitFor();
     expect(await (await fetch(target)).text()).toBe("live");
