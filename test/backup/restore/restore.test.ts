@@ -239,7 +239,7 @@ describe("a restore", () => {
       expect(await client.post(rollBack + query)).toMatchObject({ error: { code: "invalid_parameter" } });
     }
     expect(await client.pairs()).toContain("a/1=new");
-    expect((await client.send("POST", rollBack, { body: "{}" })).status).toBe(200);
+    expect((await client.send("POST", `${rollBack}&accept_loss=true`, { body: "{}" })).status).toBe(200);
   });
 
   test("of a file is verified only if each line belongs to a whole export", async () => {
