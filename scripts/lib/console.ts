@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { basename, resolve } from "node:path";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
 import { consolePolicy, labPath, labPolicy } from "../../src/api/routes/console.ts";
 import { projectPath } from "./deployment.ts";
 import { bundleLab } from "./lab.ts";
@@ -33,6 +33,15 @@ const pageFile = "/console/index.html";
 const html = "text/html; charset=utf-8";
 const source = resolve(projectPath, "src/console");
 
+/** The console has no collections, which are a tenth of its script. A bundler can't drop them, because a method of the client creates them. */
+const withoutCollections: Plugin = {
+  name: "without-collections",
+  setup: (bundler) =>
+    bundler.onLoad({ filter: /collections[\\/]collection\.ts$/ }, () => ({
+      contents: "export const Collection = null;",
+    })),
+};
+
 /** The files by their paths below the server's address. */
 export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>> {
   const { outputFiles, metafile } = await build({
@@ -40,6 +49,7 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
     entryPoints: { app: "src/console/main.tsx" },
     outdir: "/console",
     splitting: true,
+    plugins: [withoutCollections],
   });
   const file = (name: string): string => readFileSync(resolve(source, name), "utf8");
   const built = outputFiles.map(({ path, text }): [string, ConsoleFile] => [

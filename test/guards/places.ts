@@ -22,5 +22,11 @@ export const guards: Readonly<Record<string, Guard>> = {
   "refused result": ["client/coordination/once", "!isRate && !isTransient(error)", "false", requests, "a quota of"],
   "no room for the refusal": ["client/coordination/once", 'code === "quota_exceeded"', "false", requests, "a quota of"],
   "kept claim": ["client/coordination/once", 'keeper.revocation = "none"', "", requests, "a full store"],
-  "bytes of a result": ["client/coordination/once-outcome", "bytes.push(path)", "", requests, "sums, entries"],
+  "bytes of a result": [
+    "client/coordination/once-outcome",
+    'bytes.push(["result", ...path.map(String)])',
+    "0",
+    requests,
+    "sums, entries",
+  ],
 };

@@ -18,7 +18,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
 import { storeTarget } from "../../cluster/access/target.ts";
 import { systemGroup } from "../../env.ts";
-import { forRestore } from "../empty-start/closure.ts";
+import { forRestore } from "../restore/closure.ts";
 import { maxImportKeyLength } from "../import/import.ts";
 import { executeRestore } from "../restore/execute.ts";
 import { planRestore } from "../restore/plan.ts";

@@ -54,7 +54,7 @@ const caller = fc.record({
 test("concurrent transactions that read a key through the client act as they would one by one", async () => {
   let runs = 0;
   const law = fc.asyncProperty(fc.nat(2), fc.array(caller, { minLength: 2, maxLength: 5 }), async (first, callers) => {
-    const prefix = `${(runs += 1)}/`;
+    const prefix = `outside ${(runs += 1)}/`;
     await raft.put(`${prefix}a`, "0");
     if (first > 0) await raft.putJson(`${prefix}n`, first);
     const call = async ({ read, write, startMs, workMs }: (typeof callers)[number]): Promise<number> => {

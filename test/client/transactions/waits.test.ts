@@ -74,7 +74,7 @@ test("a transaction whose functions, schemas and streams read it commits all its
   const outcomes = new Set<boolean>();
   let runs = 0;
   const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
-    const prefix = `${(runs += 1)}/`;
+    const prefix = `waits ${(runs += 1)}/`;
     await Promise.all([raft.put(`${prefix}a`, "1"), raft.put(`${prefix}b`, "1")]);
     const work = async (tx: Transaction): Promise<void> => {
       const [make, made] = [callsIn(tx, prefix), [] as Promise<unknown>[]];

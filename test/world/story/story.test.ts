@@ -46,7 +46,14 @@ const otherCommands = {
     "restore --revive-tokens",
     "restore --skip-large",
   ],
-  "changes nodes or history, but no key": ["members", "transfer", "recover", "compaction", "restore --abandon"],
+  "changes nodes or history, but no key": [
+    "accept-empty",
+    "members",
+    "transfer",
+    "recover",
+    "compaction",
+    "restore --abandon",
+  ],
   "uses keys of its own": ["bench", "check"],
   "acts on this machine": ["init", "add", "dev", "grpc-proxy", "login", "logout", "completion", "complete"],
   "selects another source for the same path": [

@@ -10,18 +10,17 @@
  */
 
 import { parsePartition, partitionMark } from "../../client/base/partition-name.ts";
-import { defaultGroup, deploymentTarget } from "../../cluster/access/target.ts";
-import { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { directoryKey } from "../../cluster/members/known-groups.ts";
-import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
+import { defaultGroup, deploymentTarget } from "../access/target.ts";
+import { ClusterClient } from "../client/cluster-client.ts";
+import { directoryKey } from "../members/known-groups.ts";
+import { GroupDirectory } from "../system/groups/directory.ts";
 import { type Env, readAccessSettings, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { internalPath, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
 import { readStatus } from "../../protocol/read-status.ts";
 import { awaitUpTo } from "../../support/time.ts";
-import { Archive } from "../archive/archive.ts";
-import { lastOf } from "../archive/backup.ts";
+import { listBucket } from "../base/bucket.ts";
 
 export interface Surroundings {
   readonly env: Env;
@@ -33,23 +32,25 @@ export interface Surroundings {
   askNeighbor(group: string, path: string, body?: Uint8Array): Promise<Uint8Array | null | undefined>;
 }
 
-export interface Finding {
+export interface Clearance {
   readonly obstacle: Refusal | null;
   /** False if a source has not responded, or there is no bucket. */
   readonly isCertain: boolean;
 }
 
-const clear: Finding = { obstacle: null, isCertain: true };
-const unknown: Finding = { obstacle: null, isCertain: false };
-const blocked = (obstacle: Refusal): Finding => ({ obstacle, isCertain: true });
+const clear: Clearance = { obstacle: null, isCertain: true };
+const unknown: Clearance = { obstacle: null, isCertain: false };
+const blocked = (obstacle: Refusal): Clearance => ({ obstacle, isCertain: true });
 
+/** The files with a backup's data, below its id. Ids sort by their time. */
+const backupFile = /^(\d{8}T\d{6}Z)\/[^/]+\.ndjson\.gz$/;
 const firstGroups = [systemGroup, defaultGroup];
 /** How long a listing of the bucket may take, if the group can start without it, and if it can't. */
 const listingMs = { optional: 3000, required: 20_000 };
 /** Long enough for the first election of a group. */
 const leaderTimeoutMs = 5000;
 
-export async function findObstacle(node: Surroundings): Promise<Finding> {
+export async function findObstacle(node: Surroundings): Promise<Clearance> {
   const { env, group } = node;
   const bucket = env.RAFT_BACKUPS;
   const findings = await Promise.all([
@@ -60,14 +61,14 @@ export async function findObstacle(node: Surroundings): Promise<Finding> {
 }
 
 /** In the order in which an administrator restores the groups. */
-async function findLosses(node: Surroundings, bucket: R2Bucket): Promise<Finding[]> {
+async function findLosses(node: Surroundings, bucket: R2Bucket): Promise<Clearance[]> {
   const { group } = node;
   const [system, main, savedMs] = await Promise.all([
     group === systemGroup ? undefined : checkOther(node, bucket, systemGroup),
     group === defaultGroup ? undefined : checkOther(node, bucket, defaultGroup),
     lastSavedMs(bucket, group),
   ]);
-  const ownFinding = (): Finding => {
+  const ownFinding = (): Clearance => {
     if (savedMs === undefined) return firstGroups.includes(group) ? blocked(bucketIsSilent(group)) : unknown;
     // An administrator who has accepted an empty directory of groups has given up the groups that it listed.
     const givenUpMs = group === defaultGroup ? 0 : (system?.acceptedMs ?? 0);
@@ -81,7 +82,7 @@ async function checkOther(
   node: Surroundings,
   bucket: R2Bucket,
   other: string,
-): Promise<{ readonly finding: Finding; readonly acceptedMs?: number | undefined }> {
+): Promise<{ readonly finding: Clearance; readonly acceptedMs?: number | undefined }> {
   const open = ({ settings }: NodeStatus) => ({ finding: clear, acceptedMs: settings.marks?.acceptedMs });
   const answer = await node.askNeighbor(other, internalPath.status);
   const near = answer ? readStatus(answer) : undefined;
@@ -98,17 +99,28 @@ async function checkOther(
   return { finding: blocked(status === undefined ? isUnconfirmed(other) : awaitsRestore(other, node.group)) };
 }
 
-/** The time of a group's newest backup. Null unless that is of a written group, and undefined if the bucket fails. */
+/**
+ * The time of a group's newest backup. Null unless that is of a written group, and undefined if the bucket fails.
+ * It uses the listing alone, so that a Worker without backups need not bundle `Archive`.
+ */
 async function lastSavedMs(bucket: R2Bucket, group: string): Promise<number | null | undefined> {
-  const listed = new Archive(bucket, group, { epoch: 0, isCertain: false }).list().catch(() => undefined);
-  const backups = await awaitUpTo(listed, firstGroups.includes(group) ? listingMs.required : listingMs.optional);
-  if (backups === undefined) return undefined;
-  const [newest] = backups.map(lastOf);
-  return newest !== undefined && newest.revision > 1 ? newest.timeMs : null;
+  const folder = `${group}/`;
+  const listed = listBucket(bucket, { prefix: folder, include: ["customMetadata"] }, Infinity).catch(() => undefined);
+  const objects = await awaitUpTo(listed, firstGroups.includes(group) ? listingMs.required : listingMs.optional);
+  if (objects === undefined) return undefined;
+  const idOf = ({ key }: R2Object): string | undefined => backupFile.exec(key.slice(folder.length))?.[1];
+  const newest = objects.map(idOf).findLast((id) => id !== undefined);
+  const files = newest === undefined ? [] : objects.filter((object) => idOf(object) === newest);
+  // A file whose metadata was lost in a copy of the bucket may have any revision.
+  const isWritten = files.some(
+    ({ customMetadata: of }) => Number(of?.["revision"] ?? of?.["until"] ?? of?.["at"]) !== 1,
+  );
+  const timeOf = ({ customMetadata, uploaded }: R2Object): number => Number(customMetadata?.["time"] ?? uploaded);
+  return isWritten ? files.reduce((lastMs, file) => Math.max(lastMs, timeOf(file)), 0) : null;
 }
 
 /** Refuses a group that its use would create beside partitions of its name. */
-async function findPartitions(node: Surroundings): Promise<Finding> {
+async function findPartitions(node: Surroundings): Promise<Clearance> {
   const { env, group } = node;
   if (parsePartition(group) !== null || !readAccessSettings(env).createGroupsByUse) return clear;
   const query = listQuery({ prefix: directoryKey("present", group + partitionMark), limit: 1, keysOnly: true });

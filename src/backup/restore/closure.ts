@@ -1,10 +1,10 @@
-/** Sets the marks that keep a group which has started empty closed during its restore, and that open it (`gate.ts`). */
+/** Sets the marks that keep a group which has started empty closed during its restore, and that open it (`StartGate`). */
 
 import { hasCode } from "../../cluster/base/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import type { GroupMarks } from "../../protocol/membership.ts";
-import { changeRecords } from "../restore/target-records.ts";
+import { changeRecords } from "./target-records.ts";
 
 /** Lets the calls of a restore reach a group that awaits it. */
 export function forRestore(target: Target): Target {

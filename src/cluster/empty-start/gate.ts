@@ -6,15 +6,15 @@
  * pay again. So before its first call such a node looks for an `obstacle`, and refuses calls while there is one.
  *
  * A restore writes to the group long before it has all its keys. It therefore first sets the mark `closed`, and clears
- * it at its end (`closure.ts`). Its calls pass while that mark is set.
+ * it at its end (`backup/restore/closure.ts`). Its calls pass while that mark is set.
  */
 
-import { defaultGroup } from "../../cluster/access/target.ts";
+import { defaultGroup } from "../access/target.ts";
 import { placementError } from "../../env.ts";
 import type { NodeStatus, Refusal } from "../../protocol/calls.ts";
 import type { GroupMarks } from "../../protocol/membership.ts";
 import { awaitUpTo } from "../../support/time.ts";
-import { bucketIsSilent, findObstacle, type Finding, type Surroundings, unfinishedRestore } from "./obstacles.ts";
+import { bucketIsSilent, findObstacle, type Clearance, type Surroundings, unfinishedRestore } from "./obstacles.ts";
 
 /** The node behind a gate. */
 export interface GatedStore extends Surroundings {
@@ -47,7 +47,7 @@ export class StartGate {
   /** Undefined until the view has been read. */
   private hasPassed: boolean | undefined;
   /** Concurrent calls share one search. */
-  private search: Promise<Finding> | null = null;
+  private search: Promise<Clearance> | null = null;
 
   constructor(store: GatedStore) {
     this.store = store;
@@ -97,7 +97,7 @@ export class StartGate {
     return found?.obstacle ?? unfinishedRestore(this.store.group);
   }
 
-  private find(): Promise<Finding> {
+  private find(): Promise<Clearance> {
     this.search ??= findObstacle(this.store)
       .then((found) => {
         if (found.obstacle !== null) return found;
