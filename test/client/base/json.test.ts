@@ -138,7 +138,7 @@ test("a write that keeps metadata never rounds a number in it", async () => {
   for (const write of writes) {
     // Once raftctl is loaded in this process, the client has its parser, which keeps the digits.
     expect(await write().then(() => "written", String)).toMatch(/^written$|has the number 1234567890123456789/);
-    expect(await (await worker.send("GET", "/v1/kv?prefix=n/")).text()).toContain('"id":1234567890123456789');
+    expect(await (await worker.send("GET", "/v1/export")).text()).toContain('"id":1234567890123456789');
   }
   expect(await raft.update("n/a", () => 2, { metadata: { id: "1234567890123456789" } })).toBe(2);
 });
