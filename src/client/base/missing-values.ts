@@ -86,5 +86,5 @@ export function ttlRefusal(ttl: unknown): string {
 /** The same for the amount of an increment, which is 1 only if the call has no such argument. */
 export function missingAmountIn(call: IArguments, position = 1): string | undefined {
   const problem = call.length > position ? missingValueIn({ by: call[position] as unknown }) : undefined;
-  return problem && `${problem} Before options, pass 1.`;
+  return problem === undefined ? undefined : `${problem} Before options, pass 1.`;
 }

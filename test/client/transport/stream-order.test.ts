@@ -47,7 +47,7 @@ test("a stream that never ends holds later calls back only until its timeout", a
   const raft = connect("http://localhost:8787", { fetch: send, stream: true });
   const stuck = raft.put("stuck", new ReadableStream(), { timeoutMs: 20 });
   expect(await Promise.allSettled([stuck, raft.put("stuck", "later")])).toMatchObject([
-    { reason: { code: "timeout", ambiguous: false, message: expect.stringContaining("before the put") } },
+    { reason: { code: "timeout", ambiguous: false, message: expect.stringContaining("before the put") as string } },
     { status: "fulfilled" },
   ]);
 });
