@@ -142,7 +142,7 @@ export function decodeCursor(text: string): Uint8Array | undefined {
 }
 
 /** Ends the cursor of a reverse list. It is not base64url, so 0.9.0 refuses such a cursor instead of misreading it. */
-const reverseSuffix = ".r";
+export const reverseSuffix = ".r";
 
 /** The cursor of a list of keys, which also has the list's direction. */
 export function encodeListCursor(key: Uint8Array | null, reverse: boolean): string | null {

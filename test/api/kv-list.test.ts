@@ -124,16 +124,21 @@ describe("a list", () => {
     expect(await listedKeys(client, "reverse=true&start=b&end=c")).toEqual(["b/1", "b"]);
     const { cursor } = await list(client, "reverse=true&limit=3");
     expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["a"]);
-    expect(await listedKeys(client, `cursor=${cursor}`)).toEqual(["a"]);
     expect(await listedKeys(client, `reverse=false&cursor=${cursor}`)).toEqual(["b/1", "c"]);
   });
 
-  test("takes a cursor of 0.9.0 in either direction, and still returns it for an ascending list", async () => {
+  test("returns the cursor of 0.9.0, which continues in either direction", async () => {
     const client = await filled("a", "b", "c");
     for (const reverse of [true, false]) {
-      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe(reverse ? "AWI.r" : "AWI");
+      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe("AWI");
       expect(await listedKeys(client, `reverse=${reverse}&cursor=AWI`)).toEqual([reverse ? "a" : "c"]);
     }
+  });
+
+  test("keeps the direction of a cursor that has one, as those of the client and the binding do", async () => {
+    const client = await filled("a", "b", "c", "d");
+    const { items, cursor } = await list(client, "limit=1&cursor=AWQ.r");
+    expect([items.map(({ key }) => key), await listedKeys(client, `cursor=${cursor}`)]).toEqual([["c"], ["b", "a"]]);
   });
 
   test("groups keys with a delimiter after the prefix into common prefixes", async () => {

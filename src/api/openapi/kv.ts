@@ -224,9 +224,7 @@ export const kvDescription: ResourceDescription = {
         start: textThat("Only keys from this one on."),
         end: textThat("Only keys before this one."),
         limit: described(pageLimit, "The maximum number of items on a page. Default: 100."),
-        cursor: textThat(
-          "The `cursor` of the previous page. The list continues in its direction, unless you pass `reverse`.",
-        ),
+        cursor: textThat("The `cursor` of the previous page. Pass the same `reverse` again, or the list turns back."),
         revision: described(positive, "The revision of the store to read. Use the first page's for a consistent list."),
         keys_only: flag("`true` omits the values."),
         metadata: flag("`true` adds the metadata."),
