@@ -46,7 +46,7 @@ export const tokenLimits: Readonly<Record<string, Narrowing>> = {
 /** The options of a copy. Without its revision, it would write the present values over those that it should bring back. */
 export const copiedState: Readonly<Record<string, Narrowing>> = { revision: { without: "copy the present values" } };
 
-/** Returns the message for the first such option, or undefined if there is none. */
+/** Returns the error message for the first option without a value. Returns undefined if all have one. */
 export function missingValueIn(options: object, names = narrowing): string | undefined {
   const fields = options as Fields;
   // As text, NaN would pass as a key, a bound or an idempotency key.

@@ -70,7 +70,7 @@ async function findLosses(node: Surroundings, bucket: R2Bucket): Promise<Clearan
   ]);
   const ownFinding = (): Clearance => {
     if (savedMs === undefined) return firstGroups.includes(group) ? blocked(bucketIsSilent(group)) : unknown;
-    // An administrator who has accepted an empty directory of groups has given up the groups that it listed.
+    // Accepting an empty system group also gives up the groups that it listed.
     const givenUpMs = group === defaultGroup ? 0 : (system?.acceptedMs ?? 0);
     return savedMs === null || savedMs < givenUpMs ? clear : blocked(awaitsRestore(group, group));
   };
