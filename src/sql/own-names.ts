@@ -112,3 +112,6 @@ export function refuseHidingNames(entries: readonly { readonly type: string; rea
     `The ${found.type} ${found.name} hides a function of SQLite that the node needs. Give it another name.`,
   );
 }
+
+/** Whether a table shows that its state machine is the key-value store. */
+export const isOfStore = (table: string): boolean => table.includes("kv_meta");

@@ -10,7 +10,7 @@
 
 import { internalHeader } from "../../protocol/calls.ts";
 import { machineTables } from "../../sql/definitions.ts";
-import { keptResultsTable } from "../../sql/own-names.ts";
+import { isOfStore, keptResultsTable } from "../../sql/own-names.ts";
 import type { Sql, StateMachine } from "../../state-machine.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
 import type { Node } from "../node.ts";
@@ -51,5 +51,3 @@ export function otherMachineRefusal(
   // Programs wrap the store's machine in many ways, but each of them has its tables.
   return machine.tables?.some(isOfStore) === true || machineTables(sql).some(isOfStore) ? null : notStore;
 }
-
-const isOfStore = (table: string): boolean => table.includes("kv_meta");

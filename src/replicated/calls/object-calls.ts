@@ -37,6 +37,11 @@ export function clientOf(target: Target): ClusterClient {
   return known;
 }
 
+/** Whether this isolate has called a group of this binding. */
+export function hasClient(namespace: DurableObjectNamespace): boolean {
+  return clients.has(namespace);
+}
+
 export async function read(
   target: Target,
   call: Sent<Call>,

@@ -17,6 +17,10 @@ const prefix = "sha256.";
  */
 const hashed = /^sha256\.[\da-f]{56}$/;
 
+export function isHashedName(name: string): boolean {
+  return hashed.test(name);
+}
+
 /** Returns null if the name can't be that of the group itself. */
 export function plainGroupOf(name: string): string | null {
   return isIdentifier(name) && !hashed.test(name) ? ownText(name) : null;

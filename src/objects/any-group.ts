@@ -1,0 +1,133 @@
+/**
+ * Finds the group that an operator has named: one of the store, a replicated object or a state machine.
+ *
+ * A name without a slash is that of a group of the store. `BOOK/acme` is the object or state machine `acme` of the
+ * binding `BOOK`. In a path, the whole name is one percent-encoded segment: `/v1/groups/BOOK%2Facme/cluster`. No group of
+ * the store can have such a name, so the store's own routes refuse it.
+ */
+
+import { callerOf, writesOf } from "../api/auth/caller.ts";
+import {
+  enterRequest,
+  type GroupRequest,
+  groupRequest,
+  keepAliveOf,
+  type RouteCall,
+  splitPath,
+  timeoutMsOf,
+} from "../api/group-request.ts";
+import { Parameters } from "../api/parameters.ts";
+import { type Handlers, plainResource, type Resource } from "../api/routes/resource.ts";
+import { type Access, requireWholeDeployment } from "../cluster/access/access.ts";
+import { permitWhole } from "../cluster/access/guard.ts";
+import { groupTarget, type Target } from "../cluster/access/target.ts";
+import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
+import type { ClusterClient } from "../cluster/client/cluster-client.ts";
+import { boundClasses, hasObjects } from "../cluster/objects/classes.ts";
+import { type Env, hasStore, isNamespace, localObjectBinding, nodesOf } from "../env.ts";
+import type { GroupKind } from "../protocol/calls.ts";
+import { groupEnvironment } from "../replicated/calls/deployment.ts";
+import { clientOf, hasClient } from "../replicated/calls/object-calls.ts";
+import { groupOf, isHashedName } from "../replicated/calls/object-names.ts";
+
+/** An existing group, with the client that reaches it. */
+export interface NamedGroup {
+  /** As the operator has written it, such as `default` or `BOOK/acme`. */
+  readonly name: string;
+  /** Null if no node has told it. */
+  readonly kind: GroupKind | null;
+  readonly cluster: ClusterClient;
+  readonly target: Target;
+}
+
+export interface AnyGroupRequest extends NamedGroup, Pick<GroupRequest, "c" | "request" | "parameters"> {}
+
+/** Declares a path below `/v1/groups/{group}` that serves every kind of group. */
+export function anyGroupResource(path: string, handlers: Handlers<AnyGroupRequest>): Resource {
+  const checked = Object.entries(handlers).map(([method, handle]) => {
+    return [method, async (call: RouteCall) => await handle(await anyGroupRequest(call))] as const;
+  });
+  return plainResource(path, Object.fromEntries(checked));
+}
+
+async function anyGroupRequest(call: RouteCall): Promise<AnyGroupRequest> {
+  const { c, known } = call;
+  const { group } = splitPath(c.req.path);
+  if (!/%2f/i.test(group)) {
+    const request = groupRequest(call);
+    return { ...request, name: request.target.group, kind: "store" };
+  }
+  const request = c.req.raw;
+  const parameters = new Parameters(request, known);
+  const options = { timeoutMs: timeoutMsOf(parameters), keepAlive: keepAliveOf(c), writes: writesOf(request) };
+  const { target, ...named } = await findBoundGroup(c.env, decodeName(group), callerOf(request), options);
+  return { ...named, c, request, parameters, target: { ...target, memory: enterRequest(request, target.timeoutMs) } };
+}
+
+function decodeName(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    throw new ApiError("invalid_group", 'The name of a group must be percent-encoded UTF-8. Write "%" as "%25".');
+  }
+}
+
+/** The rights of a token name only groups and keys of the store. So other groups need an administrator of everything. */
+export function requireOperator(access: Access | undefined): void {
+  requireWholeDeployment(access);
+  permitWhole(access);
+}
+
+/**
+ * Returns the object or state machine of a name such as `BOOK/acme`, and creates nothing. A name in the form of a hash
+ * is that of the group itself, which is all that the lists know of some objects.
+ *
+ * @throws `forbidden`, `group_not_found` or `group_deleted`
+ */
+export async function findBoundGroup(
+  env: Env,
+  name: string,
+  access: Access | undefined,
+  { timeoutMs, keepAlive, writes }: Pick<Target, "keepAlive" | "writes"> & { readonly timeoutMs?: number | undefined },
+): Promise<NamedGroup> {
+  requireOperator(access);
+  const slash = name.indexOf("/");
+  const [binding, own] = [name.slice(0, slash), name.slice(slash + 1)];
+  const nodeEnv = groupEnvironment(await replicatedNamespace(env, binding), env);
+  const group = isHashedName(own) ? own : await groupOf(own);
+  const target = groupTarget(nodeEnv, group, timeoutMs, keepAlive, undefined, writes);
+  const cluster = clientOf(target);
+  const { state, kind } = await cluster.lookUp(target);
+  if (state === "deleted") throw groupDeleted();
+  if (state === "unused") {
+    const advice = "`raftctl status --all` lists the groups.";
+    throw new ApiError("group_not_found", `${binding} has no group ${JSON.stringify(own)}. ${advice}`);
+  }
+  // The store records changes of its groups in its directory, which this way would bypass.
+  if (kind === "store") {
+    throw new ApiError("invalid_group", `${binding} has the nodes of the store. Name the group without its binding.`);
+  }
+  return { name, kind, cluster, target: kind === "object" ? { ...target, machine: "class" } : target };
+}
+
+/** An ordinary Durable Object would be started by a call for a node, so a binding must be known to be replicated. */
+async function replicatedNamespace(env: Env, binding: string): Promise<DurableObjectNamespace> {
+  if (binding === "RAFT_NODE" && hasStore(env)) return nodesOf(env);
+  const bound = new Map(
+    Object.entries(env).flatMap(([name, value]: [string, unknown]) =>
+      isNamespace(value) && name !== localObjectBinding ? [[name, value] as const] : [],
+    ),
+  );
+  const namespace = bound.get(binding);
+  if (namespace === undefined) {
+    const names = [...bound.keys()].filter((name) => name !== "RAFT_NODE").join(", ") || "none";
+    const cause = `This Worker has no Durable Object binding ${JSON.stringify(binding)}.`;
+    throw new ApiError("group_not_found", `${cause} It has: ${names}.`);
+  }
+  // A Worker without the store serves this API for at least one replicated class.
+  if ((!hasStore(env) && bound.size === 1) || hasClient(namespace)) return namespace;
+  const registered = boundClasses(env).find(({ name }) => name === binding);
+  if (registered !== undefined && (await hasObjects(registered))) return namespace;
+  const advice = "If it is replicated, call one of its groups, and repeat this request.";
+  throw new ApiError("group_not_found", `${binding} has no known replicated object or state machine. ${advice}`);
+}
