@@ -15,6 +15,8 @@ import type { Life } from "./life.ts";
 import type { Handover } from "./open-calls.ts";
 
 export class OpenFetch {
+  /** Whether the node has dropped the call, so that no caller will collect a body. */
+  isDropped = false;
   private readonly life: Life;
   private readonly run: MethodRun;
   private readonly client = new AbortController();
