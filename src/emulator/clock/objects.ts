@@ -13,7 +13,7 @@ import { nodeStarted } from "../../node/replicated-object.ts";
 import type { MonotonicClock } from "../../node/base/timers.ts";
 import type { ClassObject } from "../../replicated/class-object.ts";
 import { isReplicated, type NodeClass } from "../emulation.ts";
-import { clockState, convertAlarms } from "./wall-clock.ts";
+import { clockState, convertPlatformTimes } from "./wall-clock.ts";
 
 /** A node runs its due timers for a call to this address, and returns a `TimeReport`, or null if it is not a member. */
 export const reportAddress = "https://live.internal/time";
@@ -41,7 +41,7 @@ export function nodeWithClock(Base: NodeClass): NodeClass {
     readonly #id: string;
 
     constructor(given: DurableObjectState, env: Env, ctx = given) {
-      convertAlarms(ctx.storage);
+      convertPlatformTimes(ctx);
       super(given, env, ctx);
       this.#id = ctx.id.toString();
     }
@@ -101,7 +101,7 @@ export function classWithClock(Class: ObjectClass | undefined): ObjectClass | un
   if (Class === undefined || isReplicated(Class)) return Class;
   return new Proxy(Class, {
     construct(_, [ctx, env]: ConstructorParameters<ObjectClass>) {
-      convertAlarms(ctx.storage);
+      convertPlatformTimes(ctx);
       return new Class(ctx, env);
     },
   });

@@ -17,8 +17,17 @@ intercept(globalThis, "Date", (real, args) =>
   args.length === 0 && clockState.aheadMs > 0 ? real(readDate() + clockState.aheadMs) : real(...args),
 );
 
-/** After a jump of a month, the platform would fire an alarm for `Date.now() + 1000` a month late. So its time is converted. */
-export function convertAlarms(storage: DurableObjectStorage): void {
+/**
+ * Converts the times that the platform keeps. After a jump of a month, it would fire an alarm for `Date.now() + 1000` a
+ * month late, and each WebSocket's last ping would seem a month old.
+ */
+export function convertPlatformTimes(ctx: DurableObjectState): void {
+  const { storage } = ctx;
+  const lastPing = ctx.getWebSocketAutoResponseTimestamp.bind(ctx);
+  ctx.getWebSocketAutoResponseTimestamp = (socket) => {
+    const time = lastPing(socket);
+    return time && new Date(time.getTime() + clockState.aheadMs);
+  };
   const [setAlarm, getAlarm] = [storage.setAlarm.bind(storage), storage.getAlarm.bind(storage)];
   storage.setAlarm = (time, options) =>
     setAlarm(

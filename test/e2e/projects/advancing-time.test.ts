@@ -1,9 +1,10 @@
 /** Tests `cluster.advance` on a project with the store and three kinds of alarms. */
 
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { bundleWorker } from "../../../src/local/bundle.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
@@ -88,6 +89,32 @@ test("time that has passed counts after stopped leaders and a restart", async ()
   expect(await raft.getText("trial")).toBeNull();
   await cluster.advance(day);
   expect((await daysAt("/Scheduled", cluster.now())).slice(4)).toEqual([4, 2, 0]);
+});
+
+test("a WebSocket that sends pings stays open through a jump, and after it", async () => {
+  const open = async () => {
+    const socket = new WebSocket(`${cluster.url.replace("http", "ws")}/_durable-raft/store/v1/watch?prefix=pinged/`);
+    const heard: string[] = [];
+    socket.addEventListener("message", ({ data }) => heard.push(String(data)));
+    socket.addEventListener("close", ({ reason }) => heard.push(`closed: ${reason}`));
+    onTestFinished(() => socket.close());
+    await once(socket, "open");
+    socket.send("ping");
+    await expect.poll(() => heard, patience).toContain("pong");
+    return heard;
+  };
+  const before = await open();
+  await cluster.advance(6 * minute);
+  const after = await open();
+  // Each further jump makes the leader look for silent sockets.
+  for (const round of [1, 2, 3]) {
+    await cluster.advance(minute);
+    await cluster.connect().put(`pinged/${round}`, "yes");
+    for (const heard of [before, after]) {
+      await expect.poll(() => heard.join(), patience).toMatch(RegExp(`pinged/${round}|closed`));
+    }
+  }
+  expect([...before, ...after].filter((text) => text.startsWith("closed"))).toEqual([]);
 });
 
 test("an alarm that a plain object sets after a jump fires in real time", async () => {
