@@ -88,6 +88,16 @@ export interface TestCluster extends AsyncDisposable {
    */
   stopLeader(options?: GroupOptions): Promise<TestNode>;
   /**
+   * Makes the node with this id the leader, also after `stopLeader`, and returns when it leads. Throws if it is not a
+   * voter, or is stopped or cut off.
+   */
+  chooseLeader(id: string, options?: GroupOptions): Promise<void>;
+  /**
+   * Replaces the state of each running node with a snapshot from another one, as if it had fallen far behind. Whatever
+   * the snapshots miss is then missing from the answers. The leader is the same afterwards.
+   */
+  forceSnapshot(options?: GroupOptions): Promise<void>;
+  /**
    * Disconnects the nodes in a region from all others and from the Worker, until `heal`. Throws if the region has no
    * node.
    *
@@ -226,15 +236,16 @@ function testCluster(first: Running, statePath: string): TestCluster {
   let used = new UsedGroups();
   const { url } = first;
   const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
-  const findLeader = async (options: GroupOptions = {}): Promise<{ node: TestNode; path: string }> => {
+  const findLeader = async (options: GroupOptions = {}) => {
     const { group, binding, isShared } = await used.choose(
       running.host,
       options,
       hasStore(hostOf(running.release.project)),
     );
-    const query = new URLSearchParams({ exact: "", ...(binding !== undefined && { binding }) }).toString();
-    const node = JSON.parse(await control(running.host, "GET", `leader/${group}?${query}`)) as TestNode;
-    return { node, path: `nodes/${group}/${node.id}${queryOf("binding", isShared === true ? undefined : binding)}` };
+    const query = `?${new URLSearchParams({ exact: "", ...(binding !== undefined && { binding }) }).toString()}`;
+    const node = JSON.parse(await control(running.host, "GET", `leader/${group}${query}`)) as TestNode;
+    const path = `nodes/${group}/${node.id}${queryOf("binding", isShared === true ? undefined : binding)}`;
+    return { node, path, group, query };
   };
   const stop = async (): Promise<void> => {
     await running.stop();
@@ -256,6 +267,15 @@ function testCluster(first: Running, statePath: string): TestCluster {
       const { node, path } = await findLeader(options);
       await control(running.host, "POST", path, { fault: "stopped" });
       return node;
+    },
+    chooseLeader: async (id, options) => {
+      if (typeof id !== "string") throw new TypeError('chooseLeader() takes the id of a node, such as "n2".');
+      const { group, query } = await findLeader(options);
+      await control(running.host, "PUT", `leader/${group}/${encodeURIComponent(id)}${query}`);
+    },
+    forceSnapshot: async (options) => {
+      const { group, query } = await findLeader(options);
+      await control(running.host, "POST", `snapshot/${group}${query}`);
     },
     cutOff: async (region) => void (await control(running.host, "POST", `regions/${encodeURIComponent(region)}`)),
     heal: async () => void (await control(running.host, "DELETE", "faults")),

@@ -22,6 +22,7 @@ import { platformError } from "../network/rules.ts";
 import { lostCall, networkOver } from "../node-network.ts";
 import { recordLog, seenLogs } from "./logs.ts";
 import { type SeenMessage, slowMs, stage } from "./stage.ts";
+import { steer } from "./steering.ts";
 
 /** The address at which an object is told to crash. Only the live Worker calls it. */
 export const crashAddress = "https://live.internal/crash";
@@ -45,7 +46,7 @@ export function liveNode(Node: NodeClass): NodeClass {
       // This response lacks the headers of a node, so the caller treats it as no response.
       if (isOutOfReach(this.ctx.id)) return new Response(null, { status: 503 });
       this.#noteUse(request);
-      const response = await super.fetch(request);
+      const response = steer(request, this[runningNode]) ?? (await super.fetch(request));
       this.#showLog();
       return response;
     }
