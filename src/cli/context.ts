@@ -45,7 +45,7 @@ export function addGlobalOptions(program: Command): void {
     .optionsGroup("Server:")
     .option("--url <address>", "address of the server (RAFT_URL)")
     .option("--token <token>", "access token (RAFT_TOKEN)")
-    .option("--group <name>", "group of the store (RAFT_GROUP)", parseName)
+    .option("--group <name>", "group of the store, or BINDING/NAME (RAFT_GROUP)", parseName)
     .option("--timeout <duration>", "how long a call may take, such as 5s", parseInterval)
     .option("--etcd", "the server is etcd")
     .option("--user <name:password>", "etcd user", parseUser)

@@ -116,6 +116,13 @@ show exits with 4 if the object is unavailable.`,
 leave puts each new node in the named region with the fewest voters. New groups still start on
 RAFT_MEMBERS. If replace or leave is interrupted, run it again. An unknown node gives exit code 3.
 ${allGroups}`,
+  skip: `
+First stop the client that sent the command, because its retry would add it again. If a node is down,
+wait for it if you can: it may have applied and acknowledged the entry. If the exit code is 4 or 6,
+run the command again before you deploy other code.`,
+  settle: `
+The node becomes the leader, and the others get its data one at a time. If the command is
+interrupted, run it again. Replace a node that stays down.`,
   recover: `
 It skips a group whose majority responds, and never chooses a node without data. If it recovers a
 group but cannot add its voters, the exit code is 6.

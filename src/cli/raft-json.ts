@@ -61,6 +61,8 @@ export function statusOf(node: NodeState): NodeStatus {
   const { reachable, role = "", quiescent = false, standing = "member", reason = "", problem = "", paused } = node;
   const state = node.member === "learner" && role === "follower" ? "learner" : role;
   const own = standing === "member" ? "" : standing;
+  const failing = paused ?? node.failed;
+  const failure = failing === undefined ? "" : `entry ${failing.entry}: ${failing.reason}`;
   return {
     id: node.id,
     state: reachable ? `${state}${quiescent ? ", idle" : ""}` : "unreachable",
@@ -71,7 +73,7 @@ export function statusOf(node: NodeState): NodeStatus {
     storedBytes: node.store?.bytes ?? null,
     limitBytes: node.store?.limit ?? null,
     version: node.version,
-    problem: [own, reason, problem, paused?.reason ?? "", node.store?.full === true ? "full" : ""]
+    problem: [own, reason, problem, failure, node.store?.full === true ? "full" : ""]
       .filter((part) => part !== "" && part !== "unreachable")
       .join("; "),
   };

@@ -1,5 +1,5 @@
 /**
- * Gives all nodes of a user's state machine the state of the one that an operator has chosen.
+ * Gives all nodes of a group the state of the one that an operator has chosen.
  *
  * The chosen node leads, and rebuilds the others one after another, as it would an outvoted node. They keep their logs and
  * stay members, so no acknowledged command is lost, and an interrupted call leaves at most one node waiting.
@@ -50,7 +50,7 @@ async function requireMember(target: Target, id: string): Promise<NodeStatus> {
 async function requireVoter(target: Target, chosen: string): Promise<NodeStatus> {
   const leader = await requireMember(target, chosen);
   if (!leader.members.some(({ id, role }) => id === chosen && role === "voter")) {
-    throw new ApiError("invalid_parameter", `${chosen} is not a voter. Make it one with setNodes().`);
+    throw new ApiError("invalid_parameter", `${chosen} is not a voter. Promote it first.`);
   }
   if ((await patientStatusOf(target, chosen)).divergence?.state === "rebuilding") {
     throw new ApiError("invalid_parameter", `The state of ${chosen} is being replaced by that of another node.`);

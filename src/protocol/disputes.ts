@@ -1,4 +1,4 @@
-/** The calls with which an operator looks at the nodes of a user's state machine, and chooses the one that is right. */
+/** The calls with which an operator looks at the nodes of a user's state machine, and chooses the right node of any group. */
 
 /** `query` takes a query, and returns the result of the node's own state. `choose` takes a `ChoiceRequest`. */
 export const disputePath = { query: "/query-node", choose: "/choose-node" } as const;

@@ -110,6 +110,7 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
     rest("POST", "cluster/recover", { node: "n1", confirm: recoveryConfirmation }, { isLeaderless: true }),
   ],
   skipEntry: [rest("POST", "cluster/skip", { entry: 9 }, { isStuck: true })],
+  settleDispute: [],
   changeMembers: [rest("POST", "cluster/members", { id: "n4" })],
   removeMember: [rest("DELETE", "cluster/members/n1")],
   promoteMember: [rest("POST", "cluster/members/n1/promote")],

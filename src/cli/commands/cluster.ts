@@ -3,9 +3,11 @@
 import { type Command, Option } from "commander";
 import { repairWarning } from "../../client/administration/repair-warning.ts";
 import type { Members, RaftAdmin } from "../../client/index.ts";
+import { commandFor } from "../../support/group-name.ts";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { addRecoverCommand } from "./recover.ts";
+import { addRepairCommands } from "./repair.ts";
 import { addReplaceCommands } from "./replace.ts";
 
 interface AddFlags {
@@ -80,6 +82,7 @@ export function addClusterCommands(program: Command): void {
     });
 
   addRecoverCommand(program);
+  addRepairCommands(program);
 
   const compaction = program
     .command("compaction")
@@ -99,7 +102,9 @@ export function addClusterCommands(program: Command): void {
  * already replaced the node.
  */
 async function warnOfRepair({ connection, output }: Context): Promise<void> {
-  const warning = await connection.administer((admin) => repairWarning(admin, "`raftctl members replace ID`"));
+  const warning = await connection.administer((admin) =>
+    repairWarning(admin, commandFor(connection.group, "members replace ID")),
+  );
   if (warning !== null) output.note(warning, "yellow");
 }
 

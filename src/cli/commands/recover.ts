@@ -10,6 +10,7 @@
 import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../support/group-id.ts";
+import { commandFor } from "../../support/group-name.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
@@ -69,7 +70,11 @@ export function addRecoverCommand(program: Command): void {
       }
       const result = await showElapsed("recovering", recoverFrom(context, [node], { force: flags.force }));
       await reportChange(context, result, `recovered from ${node}`);
-      if (!output.isJson) output.note(`${result.warning}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
+      if (!output.isJson)
+        output.note(
+          `${result.warning}\n${commandFor(connection.group, "members add ID")} adds nodes.`.trim(),
+          "yellow",
+        );
     });
 }
 
@@ -136,7 +141,10 @@ async function recoverGroup(
   const regions = [survivor?.location_hint, ...(flags.add ?? [])];
   const shared = regions.find((region, at) => regions.indexOf(region) < at);
   if (shared !== undefined) {
-    reportWarning(context, `Several voters would fail with ${shared}. \`raftctl members replace\` moves one.`);
+    reportWarning(
+      context,
+      `Several voters would fail with ${shared}. ${commandFor(connection.group, "members replace ID")} moves one.`,
+    );
   }
   if (flags.dryRun === true) {
     const adding = flags.add === undefined ? "" : `, and add voters in ${flags.add.join(", ")}`;

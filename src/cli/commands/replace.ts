@@ -8,6 +8,7 @@ import {
   type Successor,
   successorIn,
 } from "../../client/administration/node-changes.ts";
+import { commandFor } from "../../support/group-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
@@ -54,7 +55,7 @@ export function addReplaceCommands(members: Command): void {
       await forEachGroup(leave, async (context) => {
         const present = await readMembers(context);
         for (const { id } of present.filter(({ location_hint: hint }) => hint === null)) {
-          const advice = `\`raftctl members replace ${id} --region REGION\` moves it.`;
+          const advice = `${commandFor(context.connection.group, `members replace ${id} --region REGION`)} moves it.`;
           reportWarning(context, `The region of ${id} is unknown, so it stays. ${advice}`);
         }
         const moves = movesOutOf(present, region, to);

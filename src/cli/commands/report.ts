@@ -4,6 +4,7 @@ import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import manifest from "../../../package.json" with { type: "json" };
 import { type RaftAdmin, RaftError } from "../../client/index.ts";
+import { isBoundName } from "../../support/group-name.ts";
 import type { Connection } from "../connection.ts";
 import { contextOf } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -48,13 +49,15 @@ export function addReportCommand(program: Command): void {
  * because a message can contain the server's address.
  */
 async function collect(connection: Connection, warnings: string[]): Promise<Record<string, unknown>> {
+  const isBound = isBoundName(connection.group);
   // Not every token may list the classes.
   const listing = connection.administer((admin) => admin.listClasses()).catch(() => undefined);
   const asked = Object.entries(parts).map(async ([name, ask]): Promise<[string, unknown]> => {
     try {
       return [name, await connection.administer((admin) => ask(admin, connection.timeoutMs))];
     } catch (error) {
-      if (partsOfStore.has(name) && (await listing)?.has_store === false) return [name, undefined];
+      if (isBound && error instanceof RaftError && error.code === "group_not_found") throw error;
+      if (!isBound && partsOfStore.has(name) && (await listing)?.has_store === false) return [name, undefined];
       warnings.push(`The report has no part "${name}". ${(error as Error).message}`);
       const { code, facts } = error instanceof RaftError ? error : new RaftError("unreachable", "");
       return [name, { error: code, platform: facts["platform"] }];
@@ -76,7 +79,8 @@ function withoutMessages(status: object): unknown {
   const isMessage = (name: string, value: unknown): boolean =>
     typeof value === "string" && name !== "version" && (name === "problem" || /\s/.test(value));
   const keep = (name: string, value: unknown): unknown => {
-    if (name === "paused" && typeof value === "object" && value !== null) return { ...value, reason: undefined };
+    if ((name === "paused" || name === "failed") && typeof value === "object" && value !== null)
+      return { ...value, reason: undefined };
     return isMessage(name, value) ? undefined : value;
   };
   return JSON.parse(JSON.stringify(status, keep));

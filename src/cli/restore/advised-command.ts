@@ -1,5 +1,7 @@
 /** Turns a restore that the server advises into a command that can be pasted into a shell. */
 
+import { shellWord } from "../../support/group-name.ts";
+
 /**
  * The parameters that become options without a value. A user who pastes the advised command has already chosen it, so
  * `--exact` gets `--yes`.
@@ -23,10 +25,6 @@ export function restoreCommandOf(request: string, url?: string): string {
   const [, group = "", query = ""] = /^POST \/v1\/groups\/(.+)\/restore\?(.+)$/.exec(request) ?? [];
   const parameters = [...new URLSearchParams(query)];
   if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return request;
-  const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${quoted(value)}`);
-  return `raftctl ${url === undefined ? "" : `--url ${quoted(url)} `}--group ${quoted(group)} restore ${words.join(" ")}`;
-}
-
-function quoted(word: string): string {
-  return /^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+  const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${shellWord(value)}`);
+  return `raftctl ${url === undefined ? "" : `--url ${shellWord(url)} `}--group ${shellWord(group)} restore ${words.join(" ")}`;
 }

@@ -128,8 +128,18 @@ export function storeTarget(
     if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
     return systemTarget(env, timeoutMs, keepAlive, writes);
   }
+  if (/%2f|\//i.test(group)) throw new ApiError("invalid_group", notOfStore);
   const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), ...ofStore };
   return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
+}
+
+const notOfStore =
+  "This request needs a group of the key-value store, but a name with a slash is that of an object or a state machine.";
+
+/** The name by which an operator selects the group of an object or a state machine, such as `BOOK/acme`. */
+export function nameOf({ env, group }: Pick<Target, "env" | "group">): string {
+  const [binding] = Object.entries(env).find(([name, value]) => name !== "RAFT_NODE" && value === env.RAFT_NODE) ?? [];
+  return binding === undefined ? group : `${binding}/${group}`;
 }
 
 /** An isolate receives the same environment with each request. */

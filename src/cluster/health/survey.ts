@@ -248,7 +248,10 @@ async function ask(
   const facts = {
     quiescent,
     leader,
-    health: healthOf(state, closed, target.members, unheard),
+    health: healthOf(state, closed, target.members, unheard, {
+      name: target.group,
+      kind: report.newest?.status.kind ?? "store",
+    }),
     nodes,
     usage: usageOf(report.statuses),
   };

@@ -112,7 +112,8 @@ export class KnownGroups {
     }
     throw new ApiError("group_not_found", ({ isHttp }) => {
       const call = isHttp ? `PUT /v1/groups/${group}` : `new RaftAdmin(connect()).putGroup("${group}")`;
-      return `There is no group ${group}. ${call} creates it.`;
+      const other = isHttp ? ` An object or a state machine has a name such as BINDING/${group}.` : "";
+      return `There is no group ${group}. ${call} creates it.${other}`;
     });
   }
 }

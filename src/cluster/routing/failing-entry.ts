@@ -1,6 +1,7 @@
 /** Tells the caller of a user's state machine that `apply` throws, which otherwise looks like an election or an outage. */
 
-import type { Target } from "../access/target.ts";
+import { commandFor } from "../../support/group-name.ts";
+import { nameOf, type Target } from "../access/target.ts";
 import { ApiError, type ErrorCode, type ErrorDetails } from "../base/errors.ts";
 import type { NodeClient } from "./node-client.ts";
 
@@ -27,7 +28,7 @@ export function failingEntryError(
   const ids = failures.flatMap(({ id, index }) => (index === entry ? id : [])).join(", ");
   const message =
     `The state machine's apply() throws at entry ${entry} on ${ids}. The exception is in facts.reason, and in the nodes' log. ` +
-    `Deploy code that handles the entry, or skip it with skipEntry().`;
+    `Deploy code that handles the entry, or skip it with ${commandFor(nameOf(target), `skip ${entry}`)} or skipEntry().`;
   const doubt = details.ambiguous === true ? " This request may still take effect." : "";
   return new ApiError(code, message + doubt, { ...details, facts: { ...details.facts, entry, reason } });
 }

@@ -25,7 +25,6 @@ export function chooseNode(body: Uint8Array, node: Node): Response {
   const { driver, environment } = node;
   const { raft, replica } = driver;
   const { comparison } = environment.snapshots;
-  if (comparison === undefined) return refuse(notOwn, node.answeredBy());
   const { chosen, term } = fieldsIn(parseJson(body));
   const { leader } = raft;
   if (!driver.isActive || leader === null || leader !== chosen || raft.term !== term) {
@@ -35,9 +34,9 @@ export function chooseNode(body: Uint8Array, node: Node): Response {
   driver.turn(nowMs, () => {
     if (leader !== raft.id) {
       replica.giveWayTo(leader, nowMs);
-      return environment.storage.transaction(() => comparison.dropSetAside());
+      return environment.storage.transaction(() => comparison?.dropSetAside());
     }
-    if (comparison.isPartial()) environment.storage.transaction(() => comparison.declareWhole());
+    if (comparison?.isPartial() === true) environment.storage.transaction(() => comparison.declareWhole());
     raft.leadership?.wake(nowMs);
     replica.compareAgain(nowMs);
   });

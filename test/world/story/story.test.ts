@@ -51,6 +51,8 @@ const otherCommands = {
     "members",
     "transfer",
     "recover",
+    "skip",
+    "settle",
     "compaction",
     "restore --abandon",
   ],

@@ -119,6 +119,20 @@ export interface ForceOptions extends CallOptions {
   readonly force?: boolean | undefined;
 }
 
+export interface SkipOptions extends ForceOptions {
+  /** Also skips the commands after the entry, as far as the logs reach now. */
+  readonly onward?: boolean | undefined;
+}
+
+export interface EntrySkip {
+  readonly group: string;
+  readonly entry: number;
+  /** With `onward`, the last entry that is skipped. */
+  readonly through?: number;
+  /** The nodes that have stored the decision. The others learn it from them. */
+  readonly nodes: readonly string[];
+}
+
 export interface Recovery {
   readonly group: string;
   /** The surviving node, from which the group was recovered. */

@@ -1,0 +1,83 @@
+/** Reports the nodes, the health, the backup and the cost of one group of any kind. */
+
+import { within } from "../cluster/access/target.ts";
+import { ApiError, returning } from "../cluster/base/errors.ts";
+import { type BackupState, backupStateOf, identityOf, readBackupNote } from "../cluster/health/backup-age.ts";
+import { costOf, usageOf } from "../cluster/health/cost.ts";
+import { emptyStartFindings } from "../cluster/health/empty-start.ts";
+import { type Finding, finding, healthOf } from "../cluster/health/findings.ts";
+import { groupStateOf } from "../cluster/health/group-state.ts";
+import { findUnheardPeers } from "../cluster/health/unheard-peers.ts";
+import { type GroupReport, maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
+import { boundClasses } from "../cluster/objects/classes.ts";
+import type { Env } from "../env.ts";
+import { readBackupStatus } from "../replicated/transfer/registration.ts";
+import { isBoundName } from "../support/group-name.ts";
+import { awaitUpTo } from "../support/time.ts";
+import type { NamedGroup } from "./any-group.ts";
+import { isPlanned } from "./lookup.ts";
+
+/** What the nodes' statuses do not show. */
+interface Extras {
+  readonly backup: BackupState | null;
+  readonly findings: readonly Finding[];
+}
+
+/** The body of `GET /cluster`, and the report behind it. It wakes no idle group. @param env the Worker's own */
+export async function describeGroup(env: Env, group: NamedGroup) {
+  const { name, cluster, target } = group;
+  const extrasOf = isBoundName(name) ? boundExtras(env, group) : storeExtras(group);
+  const { report, unheard } = await findUnheardPeers(cluster, target, await reportGroup(cluster, target));
+  const state = groupStateOf(report);
+  const { backup, findings } = await extrasOf(report);
+  // The cost is hidden from a caller that may read only some keys, because, like the metrics, it covers the requests of
+  // all callers.
+  const cost = (target.access?.reads ?? null) === null ? costOf(usageOf(report.statuses), Date.now()) : null;
+  const kind = report.newest?.status.kind ?? group.kind;
+  const rated = healthOf(state, findings, target.members, unheard, { name, kind });
+  const health = findings.includes(halfRestored) ? { ...rated, available: false } : rated;
+  return { report, body: { group: name, kind, ...state, health, backup, cost } };
+}
+
+/** Begins to read the note of the last backup, which needs no report. */
+function storeExtras({ cluster, target }: NamedGroup): (report: GroupReport) => Promise<Extras> {
+  const { env, group } = target;
+  const note = readBackupNote(env, group);
+  return async (report) => {
+    const { backup, findings } = backupStateOf(env, group, identityOf(report), await note);
+    return { backup, findings: [...(await emptyStartFindings(cluster, target, report)), ...findings] };
+  };
+}
+
+export const halfRestored = finding(
+  "awaits_restore",
+  [],
+  "A restore is under way or was interrupted, so calls and backups fail.",
+  "If it was interrupted, restore the object again.",
+);
+
+export function backupFailed(reason: string): Finding {
+  return finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again.");
+}
+
+/** Begins to read the bucket's registry. An operator needs the status most in an outage, so the bucket can't hold it up. */
+function boundExtras(env: Env, { name, kind, target }: NamedGroup): (report: GroupReport) => Promise<Extras> {
+  const found = boundClasses(env).find((one) => name.startsWith(`${one.name}/`));
+  const reads = found && Promise.all([found.registry.entry(target.group), found.registry.failures(1, target.group)]);
+  const registered = awaitUpTo(Promise.resolve(reads?.catch(() => undefined)), maxStatusMs);
+  return async ({ newest }) => {
+    const isAsked = kind === "object" && newest !== undefined;
+    const status = isAsked && (await readBackupStatus(within(target, 2 * maxStatusMs), "stale").catch(returning()));
+    const isHalfRestored = status !== false && !(status instanceof ApiError) && status.isHalfRestored;
+    const [entry, failures = []] = (await registered) ?? [];
+    const atMs = entry?.lastBackup?.timeMs;
+    const last =
+      atMs === undefined
+        ? { time: null, age_ms: null }
+        : { time: new Date(atMs).toISOString(), age_ms: Math.max(0, Date.now() - atMs) };
+    return {
+      backup: found === undefined ? null : { planned: isPlanned(found), ...last },
+      findings: isHalfRestored ? [halfRestored] : failures.map(({ reason }) => backupFailed(reason)),
+    };
+  };
+}
