@@ -52,8 +52,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */
   static readonly reads: readonly string[] = [];
-  /** The methods that delete more than they write. An object whose storage is nearly full still runs them, and no others. */
-  static readonly deletes: readonly string[] = [];
 
   readonly #host: ClassHost;
 
@@ -66,9 +64,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
     const host = ClassHost.of(ctx);
-    const { version, setupRuns, reads, deletes } = new.target;
+    const { version, setupRuns, reads } = new.target;
     const construct = (): object => Reflect.construct(new.target, [ctx, env]) as object;
-    const definition = { sample: this, base: Replicated.prototype, version, setupRuns, reads, deletes, construct };
+    const definition = { sample: this, base: Replicated.prototype, version, setupRuns, reads, construct };
     this.#host = host ?? new ClassHost(ctx, env as object, definition, () => commandEngine);
     if (host === undefined) this.#takeEvents();
     else host.adopt(ctx);
@@ -154,10 +152,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   /**
-   * Runs a method of this object once at a later time, also if the object rests until then. If the method throws, it has no
-   * effect and does not run again.
-   * During a deploy it is retried with backoff: for an hour if it is missing or throws on old tables, and for a minute if it
-   * waits for the outside. Later schedules can overtake it. If it outlasts an election, calls wait until each node has run it.
+   * Runs a method of this object at a later time, even if the object is idle until then. If the method throws or is
+   * missing, it has no effect and is retried with backoff, until it returns or `unschedule` cancels it. Later schedules can
+   * overtake it. If it outlasts an election, calls wait until each node has run it.
    *
    * If a scheduled method or the alarm crashes its node by exceeding Cloudflare's memory or CPU limit, the nodes pause
    * both for 30 seconds to 10 minutes.
@@ -171,7 +168,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return parts.schedules.add(when, method, args, command);
   }
 
-  /** Cancels a method that `schedule` has planned. Returns false if it has already run or was cancelled. */
+  /** Cancels a method that `schedule` has planned. Returns false if it has already succeeded or was cancelled. */
   protected unschedule(id: number): boolean {
     return this.#recording("unschedule").parts.schedules.remove(id);
   }

@@ -3,8 +3,6 @@
 import { type Connection, Replicated, replicas } from "../../src/index.ts";
 
 export class Board extends Replicated {
-  static override readonly deletes = ["clear"];
-
   protected override onCreate(): void {
     this.sql.exec("CREATE TABLE filling (text TEXT)");
   }

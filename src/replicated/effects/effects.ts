@@ -314,11 +314,11 @@ export class Effects implements Part, EffectQueue {
       if (!result.ok) this.givenUp(id, result.error.message);
       return;
     }
-    const canRun = command.hasMethod(method) && !this.schedules.isPaused(command) && !this.schedules.hasBacklog;
+    const canRun = command.hasMethod(method) && !this.schedules.isPaused(command) && !this.schedules.hasBacklog(method);
     const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
     if (!canRun && schedule()) return;
-    command.run(method, [result], 0, (needs) => {
-      if (schedule() && needs === "space") this.schedules.beginBacklog(command);
+    command.run(method, [result], 0, (cause) => {
+      if (schedule() && cause === "space") this.schedules.beginBacklog(method, command);
     });
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Runs methods of a replicated object at a later time, once each.
+ * Runs methods of a replicated object at a later time, until each has succeeded once.
  *
  * `this.schedule()` and `setAlarm()` add a row to a replicated table, in the same transaction as the method's other
  * writes. When the earliest row is due, the leader proposes the machine's timer. That command calls `timeHasCome`,
- * which deletes the row and runs its method, so both commit together.
+ * which deletes the row and runs its method, so both commit together. If the method throws, the same row is put back with
+ * a later `due_ms`. So a retry takes no further space, and its id still cancels it.
  *
  * Each row has two times: `due_ms` in the cluster's time, by which timers run, and `time_ms` on the clock that methods
  * see. A "mark" is a named number in a replicated table (`marks.ts`).
@@ -11,8 +12,8 @@
 
 import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";
 import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isHalfRestored, isVacant, readMark, writeMark } from "../base/marks.ts";
+import type { FailingSchedule, Sql } from "../../state-machine.ts";
+import { deleteMarks, isHalfRestored, isVacant, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
 import { type Change, changeOf } from "../tables/change.ts";
@@ -38,8 +39,14 @@ const firstRetryMs = 2000;
  * Each postponement costs an entry.
  */
 const putOffMs = 10_000;
-/** A scheduled method whose code or tables are missing is retried for this long, which is far longer than a deploy. */
-const missingMethodMs = 3_600_000;
+/**
+ * The pauses between retries double up to these times. From then on they are a share of the lateness, so work that fails
+ * for good costs less and less. An object has one alarm, but can have any number of schedules.
+ */
+const slowPauseMs = { method: 3_600_000, alarm: 300_000 };
+const slowPauseShare = 1 / 30;
+/** This mark has the id of a schedule that has failed, so that a node's status need not search for one. */
+const failingMark = "failing schedule";
 /**
  * An object's data can move to or from an ordinary Durable Object, page by page. Each page pauses the schedules for
  * this long, which is far longer than a move takes from one page to the next.
@@ -47,11 +54,11 @@ const missingMethodMs = 3_600_000;
 const holdMs = 600_000;
 export const holdMark = "held";
 /**
- * This mark is set when a scheduled method has failed because the storage is full. Its value is the cluster time of the
- * next try. Later schedules wait behind that method, unless the class lists them in `deletes`. The mark stays until all
- * have run.
+ * A mark with this prefix and the name of a method is set when that method has failed because the storage is full. Its
+ * value is the cluster time of the next try. Later schedules of the method wait behind it, and other methods go on, because
+ * they may free space. The mark stays until all have run.
  */
-const spaceMark = "no space";
+const spacePrefix = "no space for ";
 const maxSpaceWaitMs = 60_000;
 const yearMs = 365 * 86_400_000;
 
@@ -59,14 +66,20 @@ const insertion = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
 const retryDeletion = "DELETE FROM replicated_schedules WHERE id = ? AND args = ?";
 
 type ScheduleRow = { id: number; due_ms: number; time_ms: number; method: string; args: ArrayBuffer };
+type DueRow = Pick<ScheduleRow, "id" | "due_ms" | "method">;
+type Backlog = { readonly method: string; readonly retryMs: number };
 
 export class Schedules implements Part {
   private readonly sql: Sql;
-  private readonly deletes: readonly string[];
+  private readonly isWrapped: boolean;
 
-  constructor(sql: Sql, deletes: readonly string[]) {
+  /**
+   * @param isWrapped whether the writes of a handler stay if it throws. Its alarm then ends after the platform's retries,
+   * because the next alarm that it has set is kept.
+   */
+  constructor(sql: Sql, isWrapped: boolean) {
     this.sql = sql;
-    this.deletes = deletes;
+    this.isWrapped = isWrapped;
     sql.exec(`CREATE TABLE IF NOT EXISTS replicated_schedules (id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL,
       time_ms INTEGER NOT NULL, method TEXT NOT NULL, args BLOB NOT NULL)`);
     sql.exec("CREATE INDEX IF NOT EXISTS replicated_schedules_due ON replicated_schedules (due_ms)");
@@ -180,21 +193,26 @@ export class Schedules implements Part {
   }
 
   /** Call it after scheduling a method that has found no space. */
-  beginBacklog({ clusterMs }: Clock): void {
-    if (!this.hasBacklog) writeMark(this.sql, spaceMark, clusterMs);
+  beginBacklog(method: string, { clusterMs }: Clock): void {
+    if (!this.hasBacklog(method)) writeMark(this.sql, spaceMark(method), clusterMs);
   }
 
-  /** Whether methods that had to wait for space are still to run. */
-  get hasBacklog(): boolean {
-    return readMark(this.sql, spaceMark) !== undefined;
+  /** Whether runs of this method that had to wait for space are still to come. */
+  hasBacklog(method: string): boolean {
+    return readMark(this.sql, spaceMark(method)) !== undefined;
+  }
+
+  /** The alarm or a scheduled method that has failed, and waits for its retry. */
+  get failing(): FailingSchedule | undefined {
+    const alarmMs = this.isWrapped ? null : this.unhandledAlarmMs;
+    return alarmMs === null ? this.marked : { method: "alarm", sinceMs: alarmMs };
   }
 
   nextTimerMs(): number | null {
-    const retryMs = readMark(this.sql, spaceMark);
-    const [first] =
-      retryMs === undefined ? this.dueBy(Number.MAX_SAFE_INTEGER, 1, null) : this.dueBy(retryMs, 1, this.deletes);
-    const nextMs = first?.due_ms ?? retryMs;
-    if (nextMs === undefined || isHalfRestored(this.sql) || isVacant(this.sql)) return null;
+    const { backlogs } = this;
+    const [first] = this.dueBy(Number.MAX_SAFE_INTEGER, 1, backlogs);
+    const nextMs = Math.min(first?.due_ms ?? Infinity, ...backlogs.map(({ retryMs }) => retryMs));
+    if (nextMs === Infinity || isHalfRestored(this.sql) || isVacant(this.sql)) return null;
     return Math.max(nextMs, holdEndsMs(this.sql));
   }
 
@@ -217,27 +235,39 @@ export class Schedules implements Part {
     // A restored backup can have effects in the form of schedules (`effect-copies.ts`). Those must become effects again
     // before any method runs, so that they stay ahead of the effects that it adds.
     if (firstEffectCopy(this.sql) !== null) return;
-    const retryMs = readMark(this.sql, spaceMark);
-    const isWaiting = retryMs !== undefined && command.clusterMs < retryMs;
-    const due = this.dueBy(command.clusterMs, methodsPerCommand, isWaiting ? this.deletes : null);
-    if (retryMs !== undefined && !isWaiting && due.length === 0) deleteMarks(this.sql, spaceMark);
-    for (const { id } of due) {
+    const { clusterMs } = command;
+    const { backlogs } = this;
+    const waiting = backlogs.filter(({ retryMs }) => clusterMs < retryMs);
+    const due = this.dueBy(clusterMs, methodsPerCommand, waiting);
+    if (due.length === 0) {
+      for (const one of backlogs) if (!waiting.includes(one)) deleteMarks(this.sql, spaceMark(one.method));
+    }
+    for (const { id, method } of due) {
       // The timer is due again at once for the others.
-      if (command.isFull || !command.mayGoOn || readMark(this.sql, spaceMark) !== retryMs) return;
+      if (command.isFull || !command.mayGoOn || clusterMs < (readMark(this.sql, spaceMark(method)) ?? 0)) return;
       this.run(id, command);
     }
   }
 
-  /** @param methods null for all */
-  private dueBy(
-    clusterMs: number,
-    count: number,
-    methods: readonly string[] | null,
-  ): readonly { id: number; due_ms: number }[] {
-    const select = `SELECT id, due_ms FROM replicated_schedules
-      WHERE due_ms <= ?1 AND (?2 IS NULL OR method IN (SELECT value FROM json_each(?2))) ORDER BY due_ms, id LIMIT ?3`;
-    const only = methods && JSON.stringify(methods);
-    return this.sql.exec<{ id: number; due_ms: number }>(select, clusterMs, only, count).toArray();
+  private get backlogs(): readonly Backlog[] {
+    return marksAfter(this.sql, spacePrefix).map((name) => ({
+      method: JSON.parse(name) as string,
+      retryMs: readMark(this.sql, spacePrefix + name) ?? 0,
+    }));
+  }
+
+  private get marked(): FailingSchedule | undefined {
+    const id = readMark(this.sql, failingMark);
+    if (id === undefined) return undefined;
+    const select = "SELECT id, method, time_ms AS sinceMs FROM replicated_schedules WHERE id = ?";
+    return this.sql.exec<Required<FailingSchedule>>(select, id).toArray()[0];
+  }
+
+  private dueBy(clusterMs: number, count: number, except: readonly Backlog[]): readonly DueRow[] {
+    const select = `SELECT id, due_ms, method FROM replicated_schedules
+      WHERE due_ms <= ?1 AND (?2 IS NULL OR method NOT IN (SELECT value FROM json_each(?2))) ORDER BY due_ms, id LIMIT ?3`;
+    const methods = except.length === 0 ? null : JSON.stringify(except.map(({ method }) => method));
+    return this.sql.exec<DueRow>(select, clusterMs, methods, count).toArray();
   }
 
   private run(id: number, command: CommandContext): void {
@@ -246,13 +276,10 @@ export class Schedules implements Part {
       "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, due_ms, time_ms, method, args";
     const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
     if (row === undefined) return;
-    const hasMethod = command.hasMethod(row.method);
-    if (hasMethod && row.method === alarmMethod) return this.runAlarm(row, command);
-    if (!hasMethod) this.postpone(row, command);
-    command.run(row.method, decodeValue(new Uint8Array(row.args)) as readonly unknown[], row.time_ms, (needs) => {
-      if (needs === "space") this.awaitSpace(row, command);
-      else if (hasMethod) this.postpone(row, command);
-    });
+    if (row.method === alarmMethod && command.hasMethod(alarmMethod)) return this.runAlarm(row, command);
+    command.run(row.method, decodeValue(new Uint8Array(row.args)) as readonly unknown[], row.time_ms, (cause) =>
+      cause === "space" ? this.awaitSpace(row, command) : this.postpone(row, command),
+    );
   }
 
   /**
@@ -261,39 +288,31 @@ export class Schedules implements Part {
    */
   private runAlarm(row: ScheduleRow, command: CommandContext): void {
     const { retries, scheduledMs } = attemptOf(row);
-    const [next, isLast] = [nextAttempt(retries, scheduledMs), retries >= alarmRetries];
+    const [next, isLast] = [nextAttempt(retries, scheduledMs), this.isWrapped && retries >= alarmRetries];
     const deleteRetry = (): void => void this.sql.exec(retryDeletion, retryId, next);
-    this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, next, command);
-    command.run(alarmMethod, [retries, scheduledMs], row.time_ms, (needs) => {
-      if (needs === "space") return this.awaitSpace(row, command);
-      if (!isLast) return;
+    const inMs = retries < alarmRetries ? firstRetryMs * 2 ** retries : pauseMs(command.timeMs - scheduledMs, "alarm");
+    this.insert(retryId, inMs, alarmMethod, next, command);
+    command.run(alarmMethod, [retries, scheduledMs], row.time_ms, (cause) => {
+      if (cause === "space") return this.awaitSpace(row, command);
+      if (!isLast || cause !== "start") return;
       deleteRetry();
       this.postpone(row, command);
     });
     if (isLast) command.afterMethods(deleteRetry);
   }
 
-  /** Puts the schedule back, for as long as it takes. */
+  /** Puts the schedule back in its place, for as long as it takes. */
   private awaitSpace({ id, due_ms: dueMs, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
-    const retryMs = clock.clusterMs + Math.min(Math.max(firstRetryMs, clock.timeMs - timeMs), maxSpaceWaitMs);
-    const isDeletion = this.deletes.includes(method);
     if (method === alarmMethod) this.deleteAlarm();
-    this.sql.exec(insertion, id, isDeletion ? retryMs : dueMs, timeMs, method, new Uint8Array(args));
-    if (!isDeletion) writeMark(this.sql, spaceMark, retryMs);
+    this.sql.exec(insertion, id, dueMs, timeMs, method, new Uint8Array(args));
+    const waitMs = Math.min(pauseMs(clock.timeMs - timeMs, "method"), maxSpaceWaitMs);
+    writeMark(this.sql, spaceMark(method), clock.clusterMs + waitMs);
   }
 
-  /** The pauses double, so that many schedules of a removed method leave time for calls. */
   private postpone({ id, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
-    const lateMs = clock.timeMs - timeMs;
-    if (lateMs >= missingMethodMs) return;
-    this.sql.exec(
-      insertion,
-      id,
-      clock.clusterMs + Math.max(firstRetryMs, lateMs),
-      timeMs,
-      method,
-      new Uint8Array(args),
-    );
+    const dueMs = clock.clusterMs + pauseMs(clock.timeMs - timeMs, "method");
+    this.sql.exec(insertion, id, dueMs, timeMs, method, new Uint8Array(args));
+    if (id > alarmId && this.marked === undefined) writeMark(this.sql, failingMark, id);
   }
 
   private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
@@ -306,6 +325,15 @@ export class Schedules implements Part {
 /** Returns the change that cancels the retry of this attempt. An alarm that the class has set since then stays. */
 export function cancelingRetry(retries: number, scheduledMs: number): Change {
   return changeOf(retryDeletion, [retryId, nextAttempt(retries, scheduledMs)]);
+}
+
+function pauseMs(lateMs: number, of: keyof typeof slowPauseMs): number {
+  return Math.max(firstRetryMs, Math.min(lateMs, slowPauseMs[of]), Math.ceil(lateMs * slowPauseShare));
+}
+
+/** The quotes keep one name from being the prefix of another. */
+function spaceMark(method: string): string {
+  return spacePrefix + JSON.stringify(method);
 }
 
 function nextAttempt(retries: number, scheduledMs: number): Uint8Array {

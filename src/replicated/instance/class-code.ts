@@ -32,7 +32,6 @@ export interface ClassDefinition {
   readonly version: number;
   readonly setupRuns?: SetupRuns | undefined;
   readonly reads: readonly string[];
-  readonly deletes: readonly string[];
   /** @param own replaces the platform's context */
   readonly construct: (own?: DurableObjectState) => object;
 }

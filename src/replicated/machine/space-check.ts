@@ -8,9 +8,19 @@
 
 import type { FreeSpace } from "../../state-machine.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
+import type { Change } from "../tables/change.ts";
 
 /** The reserve has space for a record or a result of this length. */
-const smallBytes = 8 * 1024;
+export const smallBytes = 8 * 1024;
+
+/** What the present command has written, up to the end of its last run. */
+interface Writes {
+  readonly recordBytes: number;
+  /** The length of the result that the nodes keep. Missing if the run has no caller. */
+  readonly resultBytes?: number | undefined;
+  /** Returns the changes of the last run. */
+  readonly changes?: () => readonly Change[];
+}
 
 /**
  * Whether a batch should end because its entries are long for the free space. The log keeps a batch as a whole, in
@@ -22,17 +32,18 @@ export function isLongFor(free: FreeSpace | undefined, logBytes: number): boolea
 
 /**
  * Checks that each command of a batch fits. A committed entry that no node can store would stop all nodes, and even a
- * later deletion could not be applied. So a method that would enlarge the object beyond 95% of its limit is undone. For
- * a method that the class lists in `deletes`, the threshold is 97%.
+ * later deletion could not be applied. So a call that enlarges the object is undone once the object is 90% full, and any
+ * method that would enlarge it beyond 95%. A deletion can enlarge it too, as in a full-text index, and may reach 97%.
+ * From there on a call must free space, because its kept result takes some.
  *
- * A scheduled method that does not fit is retried at least once a minute, and later schedules wait behind it. From 97%
+ * A scheduled method that does not fit is retried at least once a minute, and its later schedules wait behind it. From 97%
  * on no effect is sent, because its result could not be stored. The record of a method that enlarges no table can
  * briefly exceed `maxBytes` by 32 MB, so a limit below 1 GB relies on a larger disk.
  */
 export class SpaceCheck {
   /** How many runs it has refused. */
   refusals = 0;
-  private readonly object: Pick<ReplicatedClass, "storedBytes" | "deletes">;
+  private readonly object: Pick<ReplicatedClass, "storedBytes" | "awaits">;
   private free: FreeSpace | undefined;
   /** The size of the database before the batch and before the present command. */
   private readonly before = { batch: 0, command: 0 };
@@ -59,24 +70,50 @@ export class SpaceCheck {
   }
 
   /** Throws unless the command fits, with all that the method has just written. */
-  require(method: string, recordBytes: number, resultBytes: number): void {
-    if (this.fits(method, recordBytes, resultBytes)) return;
+  require(writes: Writes): void {
+    if (this.fits(writes)) return;
     this.refusals += 1;
     throw new Error("The store is full. The method runs again when there is space.");
   }
 
-  fits(method: string, recordBytes: number, resultBytes: number): boolean {
-    const { free } = this;
+  /** Refuses a call that has thrown, if there is no space to keep its error. Returns whether it did. */
+  refusesError(): boolean {
+    if (!this.keepsResults) this.refusals += 1;
+    return !this.keepsResults;
+  }
+
+  fits({ recordBytes, resultBytes: keptBytes, changes }: Writes): boolean {
+    const { free, before } = this;
     if (free === undefined) return true;
-    const storedBytes = this.object.storedBytes();
-    const isDeletion = this.object.deletes.includes(method);
+    const [storedBytes, resultBytes] = [this.object.storedBytes(), keptBytes ?? 0];
+    const isDeletion = deletes(changes?.() ?? []);
+    // A call of a wrapped class that has only read keeps no result.
+    const isKept = keptBytes !== undefined && (recordBytes > 0 || this.object.awaits !== true);
+    if (isKept && !this.keepsResults && !isDeletion && storedBytes >= before.command) return false;
     const logBytes = this.earlierLogBytes + recordBytes + resultBytes;
-    const enlarges = storedBytes + Math.max(0, resultBytes - smallBytes) > this.before.command;
+    const enlarges = storedBytes + (isKept ? Math.max(0, resultBytes - smallBytes) : 0) > before.command;
     // A long record of changes takes space twice: in the log, and as stored pieces until its last piece has arrived.
-    const peakBytes = logBytes + Math.max(recordBytes, storedBytes + resultBytes - this.before.batch);
+    const peakBytes = logBytes + Math.max(recordBytes, storedBytes + resultBytes - before.batch);
     // A configured limit must not keep an object from shrinking. It can even be lowered below the size.
     if (!free.isDiskLimit && (!enlarges || (isDeletion && free.toLimit < 0))) return true;
     if (!enlarges) return recordBytes <= smallBytes || peakBytes < free.toLimit;
-    return peakBytes < (isDeletion ? free.forDeletions : free.forWrites);
+    if (isDeletion) return peakBytes < free.forDeletions;
+    return peakBytes < free.forWrites && !(isKept && free.toFull <= 0);
   }
+
+  /** Beyond a limit that was lowered below the size, no reserve is left to protect. */
+  private get keepsResults(): boolean {
+    const { free } = this;
+    return free === undefined || !this.isInReserve || (!free.isDiskLimit && free.toLimit < 0);
+  }
+}
+
+/** Whether the changes delete rows or values of the class, and write little else. */
+function deletes(changes: readonly Change[]): boolean {
+  let [hasDeleted, otherBytes] = [false, 0];
+  for (const { statement, bindings } of changes) {
+    if (/^\s*DELETE\s+FROM\s+(?!\s|raft_|replicated_(?!values))/i.test(statement)) hasDeleted = true;
+    else otherBytes += bindings.length;
+  }
+  return hasDeleted && otherBytes <= smallBytes;
 }

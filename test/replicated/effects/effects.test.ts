@@ -103,7 +103,7 @@ test("no result passes one that waits for space, however long", () => {
     one.nowMs = timeMs;
     one.apply(one.machine.timerCommand(), { timeMs });
   };
-  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000, isDiskLimit: true };
+  one.space = { toFull: 0, forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000, isDiskLimit: true };
   for (const text of texts.slice(0, -1)) answer(text);
   tick(2 * hourMs);
   expect(eventsOf(one)).toEqual([]);
@@ -233,7 +233,6 @@ test("a command whose methods may await takes no further results when it is full
     sql: shop.sql,
     runner,
     run,
-    waits: () => 0,
     spaceRefusals: () => 0,
     hasMethod: () => true,
     isUnready: () => false,

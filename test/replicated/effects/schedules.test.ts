@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { alarmMethod } from "../../../src/replicated/effects/schedules.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
+import { Random } from "../../sim/random.ts";
 import { patience } from "../../support/patience.ts";
 
 /** Writes down what runs, and when. */
@@ -74,14 +75,88 @@ test("a call that throws schedules nothing, and one that is cancelled does not r
   expect(notesOf(node)).toEqual([]);
 });
 
-test("a method that throws leaves nothing behind, is reported, and does not come again", () => {
+/** Runs each timer up to that time, and returns when they were due. */
+function ringUntil(node: ClassNode, endMs: number): number[] {
+  const times: number[] = [];
+  for (let dueMs = node.machine.nextTimerMs(); dueMs !== null && dueMs <= endMs; dueMs = node.machine.nextTimerMs()) {
+    node.nowMs = dueMs;
+    ring(node, dueMs);
+    times.push(dueMs);
+  }
+  return times;
+}
+
+const dayMs = 86_400_000;
+
+test("a method that throws is retried ever more rarely in one row, is shown, and can be cancelled", () => {
   const node = new ClassNode(new Diary());
-  node.apply(write("later", 0, "bad"));
+  const { value: id } = node.apply(write("later", 0, "bad")) as { readonly value: number };
   node.apply(write("later", 0, "good"));
-  ring(node, 1);
-  ring(node, 2);
+  expect(node.machine.failingSchedule).toBeUndefined();
+  expect(ringUntil(node, 20_000)).toEqual([0, 2000, 4000, 8000, 16_000]);
   expect(notesOf(node)).toEqual(["good"]);
-  expect(node.failures).toEqual(["note: Error: bad note"]);
+  expect(node.failures).toEqual(Array(5).fill("note: Error: bad note"));
+  expect(ringUntil(node, 365 * dayMs).length).toBeLessThan(250);
+  expect(node.sql.exec("SELECT id FROM replicated_schedules").toArray()).toEqual([{ id }]);
+  expect(node.machine.failingSchedule).toEqual({ id, method: "note", sinceMs: 0 });
+  expect(node.apply(write("cancel", id))).toEqual({ kind: "returned", value: true });
+  expect([node.machine.failingSchedule, node.machine.nextTimerMs()]).toEqual([undefined, null]);
+});
+
+test.each([1, 2, 3])("each method takes effect once, however long it and others fail (seed %i)", (seed) => {
+  const random = new Random(seed);
+  class Flaky extends Diary {
+    override note(text: string): void {
+      super.note(text);
+      if (Date.now() < Number(text.split(" ")[1])) throw new Error("not yet");
+    }
+  }
+  const node = new ClassNode(new Flaky());
+  const texts = Array.from({ length: 30 }, (_, at) => `${at} ${random.pick([0, 5000, 7_200_000, 2 * dayMs])}`);
+  for (const text of texts) node.apply(write("later", random.below(3000), text));
+  ringUntil(node, 3000);
+  expect(new Set(notesOf(node))).toEqual(new Set(texts.filter((text) => text.endsWith(" 0"))));
+  ringUntil(node, 3 * dayMs);
+  expect(notesOf(node).toSorted()).toEqual(texts.toSorted());
+  expect([node.machine.failingSchedule, node.machine.nextTimerMs()]).toEqual([undefined, null]);
+});
+
+test("a method that a deploy has removed runs when the deploy is rolled back a day later", () => {
+  const node = new ClassNode(Object.assign(new Diary(), { note: undefined }));
+  node.apply(write("later", 0, "kept"));
+  ringUntil(node, dayMs);
+  const earlier = new ClassNode(new Diary(), { sql: node.sql });
+  ringUntil(earlier, dayMs + 3_600_000);
+  expect(notesOf(earlier)).toEqual(["kept"]);
+});
+
+test("a recurring alarm outlives its errors at a slow pace, until it is deleted", () => {
+  class Recurring extends Diary {
+    arm(): void {
+      this.scope.parts.schedules.setAlarm(Date.now() + dayMs, this.scope.command!);
+    }
+
+    disarm(): void {
+      this.scope.parts.schedules.deleteAlarm();
+    }
+
+    [alarmMethod](): void {
+      this.arm();
+      this.note(Math.floor(Date.now() / dayMs) % 2 === 1 ? "bad" : "rang");
+    }
+  }
+  const node = new ClassNode(new Recurring());
+  node.apply(write("arm"));
+  const times = ringUntil(node, 2 * dayMs - 1).map((timeMs) => (timeMs - dayMs) / 1000);
+  expect(times.slice(0, 10)).toEqual([0, 2, 6, 14, 30, 62, 126, 252, 504, 804]);
+  expect(times.length).toBeLessThan(120);
+  expect(node.machine.failingSchedule).toEqual({ method: "alarm", sinceMs: dayMs });
+  ringUntil(node, 2.5 * dayMs);
+  expect([notesOf(node), node.machine.failingSchedule]).toEqual([["rang"], undefined]);
+  ringUntil(node, 3.5 * dayMs);
+  expect(node.machine.failingSchedule).toBeDefined();
+  node.apply(write("disarm"));
+  expect([node.machine.failingSchedule, node.machine.nextTimerMs()]).toEqual([undefined, null]);
 });
 
 test("many at once run in turns of a bounded number, in their order", () => {

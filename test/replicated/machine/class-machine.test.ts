@@ -126,13 +126,15 @@ test.each([0, 1.5, 256, 20_261_222])("the log has no room for the version %d", (
   expect(() => new Node(version)).toThrow("from 1 to 255");
 });
 
-test("a nearly full object takes what makes room, and what it asked for itself", () => {
-  const { machine } = new ClassNode(new Stock(), { deletes: ["clear"] });
-  expect([write("add"), write("clear"), machine.timerCommand()].map((command) => machine.grows(command))).toEqual([
-    true,
-    false,
-    false,
-  ]);
+test("a full object runs any call, unless expired results may free space first or its arguments are too long", () => {
+  const node = new ClassNode(new Stock());
+  const commands = [write("add"), node.machine.timerCommand(), write("add", "x".repeat(9000))];
+  const refused = (isNearlyFull: boolean) => commands.map((one) => node.machine.grows(one, isNearlyFull) !== false);
+  node.apply(write("add", "a", 1));
+  expect(refused(false)).toEqual([false, false, false]);
+  expect(refused(true)).toEqual([false, false, true]);
+  node.nowMs += 3_600_000;
+  expect(refused(false)).toEqual([true, false, true]);
 });
 
 test("an object that is short of room deletes old results and messages, which only further calls would", () => {

@@ -9,7 +9,6 @@ import { inWorld, type World } from "../world.ts";
 
 class Jobs extends Replicated<{ RAFT_NODE: DurableObjectNamespace<Jobs> }> {
   static override reads = ["done"];
-  static override deletes = ["clear"];
 
   override onCreate(): void {
     this.sql.exec("CREATE TABLE jobs (id INTEGER PRIMARY KEY, job INTEGER, output TEXT)");
@@ -117,6 +116,17 @@ describe.each([
       await jobs.clear();
       await world.sleep(40_000);
       expect(await jobs.done()).toEqual(all.slice(0, 15));
+    }));
+
+  test("a full object takes each call that does not enlarge it", () =>
+    onSmallDisks(async (jobs) => {
+      const fill = async (length: number): Promise<never> => {
+        for (;;) await jobs.work(0, length);
+      };
+      for (const length of [60_000, 5000]) await expect(fill(length)).rejects.toMatchObject({ code: "store_full" });
+      expect(await jobs.echo(7)).toBe(7);
+      await jobs.clear();
+      await jobs.work(0, 5000);
     }));
 
   test("short calls count with what they write", () =>
