@@ -124,7 +124,7 @@ export const outlines: readonly Outline[] = [
         name: "client-admin",
         title: "Client: status, groups and members",
         introduction:
-          "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/monitoring.md or docs/operate/members.md.",
+          "This page is part of [the client's reference](client.md). To learn the subject, read docs/operate/monitoring.md or docs/operate/groups.md.",
         setup: clientSetup,
         sections: {
           Administration: "RaftAdmin compact listLeases getLease request PageOptions",

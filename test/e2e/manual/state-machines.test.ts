@@ -5,7 +5,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { connect, RaftAdmin } from "../../../src/client/index.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { compileFolder } from "../../support/page-programs.ts";
 import { projectPath } from "../../support/source-tree.ts";
@@ -18,27 +20,27 @@ const counter = blockOf("Example", "ts");
 const settings = `${blockOf("Install and configure", "toml")}\n${blockOf("Back up and restore", "toml")}`;
 
 const [exporting = "", restoring = ""] = blockOf("Back up and restore").split(/^(?=\/\/ Later)/m);
+const own = 'raftGroup(env.COUNTER, "counter", { timeoutMs: 60_000 }).$admin';
 const routes = {
-  members: blockOf("Status and members"),
-  recover: blockOf("Recover from the loss of a majority"),
+  replace: `await ${own}.replaceNode("n3", { id: "n4", locationHint: "eeur" });`,
+  recover: `await ${own}.recover("n1", { confirm: "${recoveryConfirmation}" });`,
   export: exporting,
   restore: `${exporting.split("\n")[0]}\n${restoring}`,
-  choose: blockOf("Compare replicas"),
-  skip: blockOf("An entry that throws"),
 };
+const mounting = readBlocks("docs/operate/groups.md").find(({ heading }) => heading === "Serve the tools")?.text;
 
-/** The counter, with a route for each block that operates it. */
+/** The counter, with the operator's tools and a route for each block that operates it. */
 function withRoutes(program: string): string {
   const cases = Object.entries(routes).map(([name, text]) => `if (pathname === "/${name}") {\n${text}}`);
-  return `import { ClusterClient, failingEntries, type Env, readMembers, skipEntry } from "durable-raft";
-${program.replace("export default", "const worker =")}
-export default {
+  return `${program.replace("export default", "const own =")}
+const worker = {
   async fetch(request: Request, env: { COUNTER: DurableObjectNamespace; BACKUPS: R2Bucket }): Promise<Response> {
     const { pathname } = new URL(request.url);
     ${cases.join("\n")}
-    return pathname === "/" ? await worker.fetch(request, env).catch((error) => new Response(String(error))) : new Response("done");
+    return pathname === "/" ? await own.fetch(request, env).catch((error) => new Response(String(error))) : new Response("done");
   },
-};`;
+};
+${mounting}`;
 }
 
 const knowing = counter.replace(/^ {2}function add\([^]*?^ {2}return \{.*\n/m, blockOf("Change `apply`"));
@@ -58,7 +60,7 @@ const programs = {
   predicting: withRoutes(
     counter
       .replace("exactlyOnce(sql, createCounter(sql))", predicting)
-      .replace("exactlyOnce, ", "")
+      .replace("exactlyOnce, ", "ClusterClient, readMembers, ")
       .replace(/await counter\.propose\(.*\{ key \}\)/, `key ?? ${plainly}`),
   ),
   // Each node adds its own number.
@@ -79,6 +81,7 @@ const configOf = (name: keyof typeof programs): string => join(folder, name, "wr
 const ask = async (path: string, init?: RequestInit): Promise<string> =>
   (await (await cluster.fetch(path, init)).text()).trim();
 const add = (body: string, headers = {}): Promise<string> => ask("/", { method: "POST", body, headers });
+const admin = (): RaftAdmin => new RaftAdmin(connect(`${cluster.url}/raft`, { group: "COUNTER/counter" }));
 
 beforeAll(async () => {
   mkdirSync(join(projectPath, ".wrangler"), { recursive: true });
@@ -130,20 +133,12 @@ test("a key keeps its result through a crash and a deploy", async () => {
   expect([await add("37", keyed), await add("38", keyed)]).toEqual(["42", expect.stringContaining("another command")]);
 });
 
-test("the block on members replaces a node", async () => {
+test("$admin replaces a node, and recovers the group from one survivor", async () => {
   await add("5");
-  expect(JSON.parse(await ask("/members"))).toEqual({
-    leader: (await cluster.leader()).id,
-    nodes: ["n1: ok", "n2: ok", "n4: ok"],
-  });
-  expect(await add("1")).toBe("6");
-});
-
-test("the block on recovery continues with the survivor and two new nodes", async () => {
-  await add("5");
+  expect([await ask("/replace"), await add("1")]).toEqual(["done", "6"]);
+  expect((await admin().listMembers()).members.map(({ id }) => id)).toEqual(["n1", "n2", "n4"]);
   for (const region of ["enam", "eeur"]) await cluster.cutOff(region);
-  expect(await ask("/recover")).toBe("done");
-  expect(await add("1")).toBe("6");
+  expect([await ask("/recover"), await add("1")]).toEqual(["done", "7"]);
 });
 
 test("the block on backups takes the counter back, also after its leader's crash", async () => {
@@ -185,16 +180,26 @@ test("a command that throws fails alone", async () => {
   expect([await add("5"), await add("13"), await add("1")]).toEqual(["5", expect.stringContaining("unlucky"), "6"]);
 });
 
-test("the block on replicas ends a dispute", async () => {
+test("the mounted API ends a dispute", async () => {
   await cluster.restart({ config: configOf("disputing") });
   await add("40");
   await expect.poll(() => add("0"), patience).toContain("chooseNode");
-  expect([await ask("/choose"), await add("0")]).toEqual(["done", "42"]);
+  await admin().settleDispute("n2");
+  expect(await add("0")).toBe("42");
 });
 
-test("the block on an entry that throws lets the group go on", async () => {
+test("the mounted API skips an entry that throws", async () => {
   await cluster.restart({ config: configOf("predicting") });
   await add("");
   await expect.poll(() => ask("/"), patience).toMatch(/apply\(\) throws at entry \d+/);
-  await expect.poll(() => ask("/skip").then(() => ask("/")), patience).toBe("0");
+  const [, entry] = /`raftctl --group COUNTER\/counter skip (\d+)`/.exec(await ask("/")) ?? [];
+  await expect
+    .poll(
+      () =>
+        admin()
+          .skipEntry(Number(entry))
+          .then(() => ask("/")),
+      patience,
+    )
+    .toBe("0");
 });
