@@ -147,9 +147,9 @@ test("a client's messages are calls: in order, once, and answered behind what th
 test("others see who is connected", async () => {
   const room = rooms.get("r6");
   const watcher = await connect("r6");
-  const ada = await connect("r6", { ...lines, data: { name: "Ada" }, present: true });
+  const ada = await connect("r6", { ...lines, present: { name: "Ada" } });
   await watcher.read("joined", 1);
-  const bob = await connect("r6", { ...lines, data: { name: "Bob" }, present: true });
+  const bob = await connect("r6", { ...lines, present: { name: "Bob" } });
   expect(await watcher.read("joined", 2)).toMatchObject([{ message: [{ data: { name: "Ada" } }] }, {}]);
   expect(await room.names()).toEqual(["Ada", "Bob"]);
   const later = await connect("r6");
@@ -160,8 +160,20 @@ test("others see who is connected", async () => {
   expect(ada.socket.closed).toBeNull();
 });
 
+test("a connection shows its `present` and never its `data`, and `present: true` can't leave that open", async () => {
+  const [watcher, data] = [await connect("r11"), { name: "Ada", session: "secret" }];
+  await connect("r11", { ...lines, data, present: { name: "A." } });
+  await connect("r11", { ...lines, present: true }, "key=second");
+  const listed = async (): Promise<unknown[]> => (await watcher.read("joined", 1)).flatMap(({ message }) => message);
+  const both = [{ name: "A." }, null].map((shown) => ({ id: expect.any(String) as string, data: shown }));
+  await expect.poll(listed).toEqual(expect.arrayContaining(both));
+  await expect(connect("r11", { ...lines, data, present: true })).rejects.toThrow("`present: { name }`");
+  await expect(connect("r11", { ...lines, present: "false" as never })).rejects.toThrow("`present` is invalid");
+  await expect(connect("r11", { ...lines, presence: true } as never)).rejects.toThrow("Unknown option `presence`");
+});
+
 test("the connections of a lost node are gone within seconds", async () => {
-  const ada = await connect("r9", { ...lines, data: { name: "Ada" }, present: true });
+  const ada = await connect("r9", { ...lines, present: { name: "Ada" } });
   await ada.read("joined", 1);
   for (const node of await served("r9")) await abort(`r9/${node}`);
   await ada.socket.end();

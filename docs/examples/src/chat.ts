@@ -44,5 +44,5 @@ export async function serveChat(request: Request, env: Env): Promise<Response> {
   // In a real chat, the name belongs to who has signed in.
   const data: User = { name: parameters.get("name")?.slice(0, 30) ?? "Somebody" };
   const room = replicas(env.ROOMS).get(parameters.get("room") ?? "lobby");
-  return await room.connect(request, { topics: ["lines"], state: "recent", data, present: true });
+  return await room.connect(request, { topics: ["lines"], state: "recent", data, present: { name: data.name } });
 }

@@ -10,11 +10,11 @@ export interface LiveRequest {
   readonly id: string;
   /** Known to the client and the Worker alone. */
   readonly key: string;
-  /** JSON: what the Worker says about the connection. */
+  /** JSON: what `onMessage` learns about the connection. No other client may see it. */
   readonly data: string;
   readonly topics: readonly string[];
-  /** Whether others see that it is connected. */
-  readonly isPresent: boolean;
+  /** JSON: what other clients see of the connection. Null if they don't see that it is connected. */
+  readonly shown: string | null;
   /** The read method whose result the client gets first. */
   readonly state: string | null;
   /** The last message that the client has seen; null for a new one. */
@@ -23,14 +23,25 @@ export interface LiveRequest {
   readonly takesLines?: boolean;
 }
 
+/** A node of 0.9.0 knows only `isPresent`, and then shows `data` to all clients. */
+type SentRequest = Omit<LiveRequest, "shown"> & { readonly shown?: string | null; readonly isPresent: boolean };
+
+/** Replaces the data of a connection that 0.9.0 has listed, which no program has declared public. */
+export const undeclared = "{}";
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export function encodeLiveRequest(request: LiveRequest): Uint8Array {
-  return encoder.encode(JSON.stringify(request));
+  return encoder.encode(JSON.stringify({ ...request, isPresent: request.shown === request.data }));
 }
 
 /** Throws a `SyntaxError` for other bytes. Only this library's Worker sends them. */
 export function decodeLiveRequest(bytes: Uint8Array): LiveRequest {
-  return JSON.parse(decoder.decode(bytes)) as LiveRequest;
+  const {
+    isPresent,
+    shown = isPresent ? undeclared : null,
+    ...rest
+  } = JSON.parse(decoder.decode(bytes)) as SentRequest;
+  return { ...rest, shown };
 }

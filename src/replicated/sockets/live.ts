@@ -15,7 +15,7 @@ import { maxFullMs } from "../../node/streams/unread-bytes.ts";
 import type { Sink, Subscription } from "../../state-machine.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
-import { maxPresenceBytes, presenceBytesOf, type PresentConnections } from "./presence.ts";
+import { maxPresenceBytes, presenceBytesOf, type PresentConnections, publicJoined } from "./presence.ts";
 import { SharedReads } from "./shared-reads.ts";
 import { thrownText } from "../base/thrown-text.ts";
 
@@ -167,7 +167,7 @@ export class Live {
 
   /** The requests of the connections that others see. */
   present(): LiveRequest[] {
-    return Array.from(this.viewers, ({ request }) => request).filter(({ isPresent }) => isPresent);
+    return Array.from(this.viewers, ({ request }) => request).filter(({ shown }) => shown !== null);
   }
 
   /** A client that reads again opens another connection, and continues there. */
@@ -197,7 +197,7 @@ export class Live {
     // The state can be long. A new connection is full while the isolate has no memory for unread messages.
     if (viewer.sink.pendingBytes > maxPendingBytes && !this.canContinue(viewer.request)) return viewer.sink.end();
     try {
-      if (viewer.request.isPresent) this.checkPresence(viewer.request);
+      if (viewer.request.shown !== null) this.checkPresence(viewer.request);
       this.begin(viewer);
     } catch (error) {
       this.fail(viewer.sink, thrownText(error));
@@ -208,7 +208,7 @@ export class Live {
     this.presenceBytes += presenceBytesOf(viewer.request);
     this.check();
     this.proceed(viewer);
-    if (viewer.request.isPresent) this.host.changed(this, false);
+    if (viewer.request.shown !== null) this.host.changed(this, false);
   }
 
   /** Throws if the object has no space for another present connection. One that comes back keeps its place. */
@@ -238,7 +238,7 @@ export class Live {
     this.waiting.delete(viewer);
     if (!this.viewers.delete(viewer)) return;
     this.countAudiences(viewer, -1);
-    if (!viewer.request.isPresent) return;
+    if (viewer.request.shown === null) return;
     this.presenceBytes -= presenceBytesOf(viewer.request);
     this.host.changed(this, true);
   }
@@ -392,6 +392,7 @@ function joined(frames: readonly Frame[]): Frame[] {
 }
 
 function frameOf({ number, topic, event, body }: SentMessage): Frame {
-  const text = `{"type":"${event}","number":${number},"topic":${JSON.stringify(topic)},"message":${body}}`;
+  const message = event === "joined" ? publicJoined(body) : body;
+  const text = `{"type":"${event}","number":${number},"topic":${JSON.stringify(topic)},"message":${message}}`;
   return { number, topic, text };
 }

@@ -8,7 +8,7 @@
  */
 
 import type { LiveRequest } from "./live-request.ts";
-import type { Attendance, Presence, PresentConnections } from "./presence.ts";
+import { type Attendance, type Presence, presencesOf, type PresentConnections } from "./presence.ts";
 
 export interface PresenceReporterHost {
   readonly node: string;
@@ -115,7 +115,12 @@ export class PresenceReporter {
 
   /** Returns the next changes to report. The lists of all connections do not stay in memory while the report waits. */
   private changesOf(attended: Attended): Omit<Attendance, "node"> & { readonly hasPresent: boolean } {
-    const present = new Map(attended.present().flatMap(presencesOf));
+    const present = new Map(
+      attended
+        .present()
+        .flatMap(presencesOf)
+        .map((presence) => [nameOf(presence), presence]),
+    );
     const known = attended.presence.of(this.host.node);
     for (const name of this.reported) if (!present.has(name)) this.reported.delete(name);
     const left = known.filter((presence) => !present.has(nameOf(presence))).slice(0, leavingPerCommand);
@@ -131,10 +136,6 @@ export class PresenceReporter {
       .filter(([name, { topic, id }]) => !this.reported.has(name) || !all.has(topic, id))
       .map(([, presence]) => presence);
   }
-}
-
-function presencesOf({ id, data, topics }: LiveRequest): [string, Presence][] {
-  return topics.map((topic) => [nameOf({ topic, id }), { topic, id, data }]);
 }
 
 function nameOf({ topic, id }: Pick<Presence, "topic" | "id">): string {

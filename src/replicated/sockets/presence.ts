@@ -9,7 +9,7 @@
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
-import type { LiveRequest } from "./live-request.ts";
+import { type LiveRequest, undeclared } from "./live-request.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext, Part } from "../base/parts.ts";
 
@@ -17,7 +17,7 @@ import type { CommandContext, Part } from "../base/parts.ts";
 export interface Connection<Data = unknown> {
   /** The same after the connection was lost and has come back. */
   readonly id: string;
-  /** The `data` that the Worker has passed to `connect()`. */
+  /** What the Worker has passed to `connect()`: its `data` in `onMessage`, and its `present` in `connected()`. */
   readonly data: Data;
 }
 
@@ -50,10 +50,31 @@ const rowBytes = 100;
 
 const encoder = new TextEncoder();
 
+/**
+ * Precedes the JSON that a program has declared public. Nodes of 0.9.0 report the private data of their connections,
+ * which stays in rows and messages after a deploy. The mark is white space, so that those nodes can pass it on.
+ */
+const publicMark = " ";
+/** All connections of a message come from one report, so the first one stands for all. */
+const publicList = new RegExp(`^\\[\\{"id":"[^"]*","data":${publicMark}`);
+
+/** Returns the rows that list a connection. */
+export function presencesOf({ id, topics, shown }: LiveRequest): Presence[] {
+  return shown === null ? [] : topics.map((topic) => ({ topic, id, data: publicMark + shown }));
+}
+
 /** What a connection counts towards `maxPresenceBytes`. */
-export function presenceBytesOf({ isPresent, topics, data }: LiveRequest): number {
-  if (!isPresent) return 0;
-  return topics.length * (rowBytes + encoder.encode(data).length) + encoder.encode(topics.join("")).length;
+export function presenceBytesOf({ topics, shown }: LiveRequest): number {
+  if (shown === null) return 0;
+  return (
+    topics.length * (rowBytes + encoder.encode(publicMark + shown).length) + encoder.encode(topics.join("")).length
+  );
+}
+
+/** Returns the body of a `joined` message as clients may see it. */
+export function publicJoined(body: string): string {
+  if (publicList.test(body)) return body;
+  return listJson((JSON.parse(body) as Connection[]).map(({ id }) => ({ id, data: undeclared })));
 }
 
 type PresenceRow = { topic: string; id: string; node: string; data: string };
@@ -78,7 +99,8 @@ export class PresentConnections implements Part {
 
   jsonOf(topic: string): string {
     const select = "SELECT id, data FROM replicated_presence WHERE topic = ? ORDER BY id";
-    return listJson(this.sql.exec<{ id: string; data: string }>(select, topic).toArray());
+    const rows = this.sql.exec<{ id: string; data: string }>(select, topic).toArray();
+    return listJson(rows.map(({ id, data }) => ({ id, data: data.startsWith(publicMark) ? data : undeclared })));
   }
 
   /** The sum of `presenceBytesOf` for the connections of all nodes. */

@@ -50,7 +50,7 @@ export class Watcher {
   }
 
   private ask(): Uint8Array {
-    const client = { id: "watcher", key: "key", data: "null", isPresent: false, state: null };
+    const client = { id: "watcher", key: "key", data: "null", shown: null, state: null };
     return encodeLiveRequest({ ...client, topics: ["ran"], after: this.seen });
   }
 }

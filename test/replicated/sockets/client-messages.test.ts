@@ -6,7 +6,7 @@ import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts"
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
-const request = { id: "a", key: "k", data: "null", topics: [], isPresent: false, state: null, after: null };
+const request = { id: "a", key: "k", data: "null", topics: [], shown: null, state: null, after: null };
 
 test("what a client has sent behind a message that failed is not called before it", async () => {
   const called: unknown[] = [];

@@ -74,7 +74,7 @@ const request: LiveRequest = {
   key: "secret",
   data: "null",
   topics: ["news"],
-  isPresent: false,
+  shown: null,
   state: "count",
   after: null,
 };
@@ -242,7 +242,8 @@ test("whatever happens to connections and nodes, each client knows all posts in 
 test("present connections beyond the limit are refused until one leaves", () => {
   const node = newNode();
   const topics = Array.from({ length: 100 }, (_, at) => `${at}`);
-  const join = (id: string, isPresent = true) => open(node, { id, topics, isPresent, data: `"${"x".repeat(13_000)}"` });
+  const join = (id: string, isPresent = true) =>
+    open(node, { id, topics, shown: isPresent ? `"${"x".repeat(13_000)}"` : null });
   const clients = ["a", "b", "c", "d"].map((id) => join(id));
   expect(clients.map(({ reader }) => reader.isOver)).toEqual([false, false, false, true]);
   expect(clients[3]?.reader.frames[0]?.["reason"]).toContain("at most 4000000 bytes");

@@ -50,7 +50,7 @@ class TestNode implements Attended {
 
   connect(...ids: readonly string[]): void {
     const hasEnded = ids.length < this.connections.length;
-    this.connections = ids.map((id) => ({ id, data: "null", topics: ["room"] }) as unknown as LiveRequest);
+    this.connections = ids.map((id) => ({ id, shown: "null", topics: ["room"] }) as unknown as LiveRequest);
     this.reporter.changed(this, hasEnded);
   }
 

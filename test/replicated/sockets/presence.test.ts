@@ -29,8 +29,8 @@ function say(node: string, { joined = [], left = [] }: Partial<Attendance>, clus
   presence.apply(new ByteReader(encodeAttendance({ node, joined, left })), at(clusterMs));
 }
 
-const ada = { topic: "room", id: "a", data: '"Ada"' };
-const bob = { topic: "room", id: "b", data: '"Bob"' };
+const ada = { topic: "room", id: "a", data: ' "Ada"' };
+const bob = { topic: "room", id: "b", data: ' "Bob"' };
 const events = (): string[] => messages.after(0, 100).map(({ event, body }) => `${event} ${body}`);
 
 test("a connection that comes back at another node stays, whatever the first node says later", () => {
@@ -40,7 +40,7 @@ test("a connection that comes back at another node stays, whatever the first nod
   expect(presence.in("room")).toEqual([{ id: "a", data: "Ada" }]);
   say("n2", { left: [ada] });
   expect(presence.in("room")).toEqual([]);
-  expect(events()).toEqual(['joined [{"id":"a","data":"Ada"}]', 'left [{"id":"a"}]']);
+  expect(events()).toEqual(['joined [{"id":"a","data": "Ada"}]', 'left [{"id":"a"}]']);
 });
 
 test("the connections of a node that says nothing leave, and those of others stay", () => {
