@@ -15,7 +15,7 @@ import { Pinger } from "../client/transport/pinger.ts";
 /** A connection to the object, as other clients see it. */
 export interface Connection<Data = unknown> {
   readonly id: string;
-  /** The data that the Worker has attached to the connection. */
+  /** What the Worker has passed to `connect()` as `present`. */
   readonly data: Data;
 }
 
@@ -322,12 +322,10 @@ export function live<State = unknown, Message = unknown, Data = unknown>(
   options: LiveOptions<State, Message, Data> = {},
 ): LiveConnection {
   if (typeof options !== "object") throw new TypeError("The options must be an object, such as { onMessage }.");
-  // An instance of a class may have methods of its own beside its handlers, and any object may have fields.
+  // An instance of a class may have members of its own beside its handlers.
   const names = Object.getPrototypeOf(options) === Object.prototype ? Object.keys(options) : [];
-  const isHandler = (name: string): boolean => /^on/i.test(name) && typeof Reflect.get(options, name) === "function";
-  const unknown = names.find((name) => isHandler(name) && !handlers.includes(name));
-  // oxlint-disable-next-line no-console -- The connection works without that handler.
-  if (unknown !== undefined) console.warn(`durable-raft: Unknown option ${unknown}. Use ${handlers.join(", ")}.`);
+  const unknown = names.find((name) => !handlers.includes(name));
+  if (unknown !== undefined) throw new TypeError(`Unknown option \`${unknown}\`. Use ${handlers.join(", ")}.`);
   const { location } = globalThis as { readonly location?: { readonly href: string } };
   return new LiveConnection(new URL(url, location?.href), options);
 }

@@ -11,7 +11,6 @@ export interface AccessLine {
     | "users_changed"
     | "claim_ignored"
     | "administered"
-    | "field_warning"
     | "system_write"
     | "group_not_listed"
     | "bucket_failed"

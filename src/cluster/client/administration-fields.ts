@@ -8,9 +8,8 @@
 import { internalPath } from "../../protocol/calls.ts";
 import { readChangeRequest, readTransferRequest, unknownFields } from "../../protocol/change-requests.ts";
 import { ApiError } from "../base/errors.ts";
-import { logAccess } from "../base/log.ts";
 
-/** Throws `invalid_parameter` for what every leader would refuse. Leaders ignore unknown fields, so those are only logged. */
+/** Throws `invalid_parameter` for what every leader would refuse, and for unknown fields, which a leader would ignore. */
 export function checkFields(path: string, body: Uint8Array): void {
   if (path !== internalPath.members && path !== internalPath.transfer) return;
   const isChange = path === internalPath.members;
@@ -18,6 +17,6 @@ export function checkFields(path: string, body: Uint8Array): void {
   const unknown = unknownFields(body, isChange ? "members" : "transfer").map(
     (field) => `The field ${field} is unknown.`,
   );
-  if (typeof read === "string") throw new ApiError("invalid_parameter", [read, ...unknown].join(" "));
-  for (const reason of unknown) logAccess({ event: "field_warning", reason });
+  const problems = typeof read === "string" ? [read, ...unknown] : unknown;
+  if (problems.length > 0) throw new ApiError("invalid_parameter", problems.join(" "));
 }

@@ -158,14 +158,14 @@ test("a reader that pauses holds up its node, and then continues", async () => {
   reader.close();
 });
 
-test("live warns of a handler that it would never call, and reports a server that is no object", async () => {
-  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
-  live("http://localhost", { onmessage() {} } as never).close();
-  expect(warn.mock.calls.join()).toContain("Unknown option onmessage");
-  warn.mockRestore();
+test("live refuses an unknown option before it connects, and reports a server that is no object", async () => {
+  const before = Line.last;
+  for (const [name, value] of Object.entries({ onmessage() {}, onOpen: undefined, topics: ["a"], token: "t" })) {
+    expect(() => live("http://localhost", { [name]: value })).toThrow(`Unknown option \`${name}\`. Use onState,`);
+  }
+  expect(Line.last).toBe(before);
   const onError = vi.fn<(error: Error) => void>();
-  const shared = { onError, room: "lobby", online: true };
-  const connection = live("http://localhost", shared);
+  const connection = live("http://localhost", { onError });
   Line.last.publish(["<html>"]);
   await vi.advanceTimersByTimeAsync(10);
   expect(onError.mock.calls).toMatchObject([[{ name: "LiveError" }]]);
