@@ -1,8 +1,8 @@
 /** Callers of methods that return functions and targets, which `npm run check` compiles and nothing runs. */
 
 import type { DurableObject, RpcTarget } from "cloudflare:workers";
-import { expectTypeOf, vi } from "vitest";
-import { type Replica, replicas, replicate } from "../../src/index.ts";
+import { expectTypeOf } from "vitest";
+import { type Replica, type Replicated, replicas, replicate } from "../../src/index.ts";
 
 type Json = string | number | null | Json[] | { [name: string]: Json };
 
@@ -13,7 +13,21 @@ declare class Session extends RpcTarget {
   echo<Value>(value: Value): Promise<Value>;
 }
 
+interface Tree {
+  readonly session: Session;
+  readonly children: readonly Tree[];
+}
+
+interface Order {
+  readonly parts: Order[];
+  readonly span: [number, Date];
+  readonly prices: Map<string, number>;
+  readonly note?: unknown;
+}
+
 declare class PlainRoom extends DurableObject {
+  deep(): { pair: [string, Session]; tree: Tree; declared: Rpc.Stub<Session> };
+  order(): Order;
   open(): Session;
   find(name: string): Promise<Session | null>;
   adder(): (amount: number) => number;
@@ -32,36 +46,38 @@ declare class PlainRoom extends DurableObject {
 
 class Room extends replicate(PlainRoom) {}
 
-export async function asInTheManual(rooms: DurableObjectNamespace<Room>): Promise<void> {
-  using session = (await replicas(rooms).getByName("a").open()) as unknown as Rpc.Stub<Session>;
+export async function asInTheManual(rooms: DurableObjectNamespace<Room>): Promise<string> {
+  using session = await replicas(rooms).getByName("a").open();
   expectTypeOf(await session.isAdmin()).toBeBoolean();
-  expectTypeOf(session.isAdmin()).toExtend<Promise<boolean>>();
+  // @ts-expect-error A promise is always true.
+  if (session.isAdmin()) return "secret";
+  return "refused";
 }
 
-/** A variable that has taken its type from a call also takes a value of the type that the class declares. */
-export async function reassigned(room: Replica<PlainRoom>, reopen: () => Promise<Session>): Promise<unknown> {
-  let [pending, session, add] = [room.open(), await room.open(), await room.adder()];
-  (await room.all()).list.push(await pending, session, new Session());
-  add(1);
-  [pending, session, add] = [reopen(), await reopen(), (amount) => amount];
-  return [pending, session, add];
+export async function stubs(room: Replica<PlainRoom>): Promise<void> {
+  type Stub = Rpc.Stub<Session>;
+  expectTypeOf(await room.find("a")).toEqualTypeOf<Stub | null>();
+  expectTypeOf((await room.adder())(1)).toExtend<Promise<number>>();
+  const [all, some, deep] = [await room.all(), await room.some(), await room.deep()];
+  expectTypeOf([all.first, ...all.list, ...all.byName.values(), ...some.present]).toEqualTypeOf<Stub[]>();
+  expectTypeOf([all.count, all.since, all.more] as const).toEqualTypeOf<readonly [number, Date, unknown]>();
+  expectTypeOf(some.last).toEqualTypeOf<Stub | Date>();
+  expectTypeOf(some.next?.()).toExtend<Promise<number> | undefined>();
+  expectTypeOf(deep.pair[1]).toEqualTypeOf<Stub>();
+  expectTypeOf(deep.pair[0]).toBeString();
+  expectTypeOf(deep.tree.children[0]?.children[0]?.session).toEqualTypeOf<Stub | undefined>();
+  expectTypeOf(deep.declared).toEqualTypeOf<Stub>();
 }
 
-export async function asWith080(room: Replica<PlainRoom>): Promise<void> {
-  const pending: Promise<Session> = room.open();
-  const sessions: Session[] = [await pending, ...(await room.all()).list];
-  (await room.all()) satisfies ReturnType<PlainRoom["all"]>;
-  (await room.some()) satisfies ReturnType<PlainRoom["some"]>;
-  (await room.adder()) satisfies (amount: number) => number;
-  const session = await room.open();
-  (await session.echo(1)) satisfies number;
-  expectTypeOf(await session.unknown()).toBeUnknown();
-  expectTypeOf<ReturnType<typeof room.open>>().toEqualTypeOf<Promise<Session>>();
-  expectTypeOf(room.data).toEqualTypeOf<() => Promise<ReturnType<PlainRoom["data"]>>>();
-  ({ open: () => Promise.resolve(new Session()) }) satisfies Pick<Replica<PlainRoom>, "open">;
-  vi.spyOn(room, "open").mockResolvedValue(sessions[0]!);
+export async function data(room: Replica<PlainRoom>): Promise<void> {
+  expectTypeOf(await room.data()).toEqualTypeOf<ReturnType<PlainRoom["data"]>>();
+  expectTypeOf(await room.order()).toEqualTypeOf<Order>();
 }
 
-export async function generic<Value>(box: Replica<{ take(): Value }>): Promise<Value> {
+declare class Box<Value> extends Replicated {
+  take(): Value;
+}
+
+export async function generic<Value>(box: Replica<Box<Value>>): Promise<Value> {
   return await box.take();
 }
