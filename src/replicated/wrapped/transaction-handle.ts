@@ -6,11 +6,12 @@
  * this handle, which fails with workerd's own messages, and resolves its promises after the same number of microtasks.
  */
 
+import { refuseDeleteAll } from "../instance/class-storage.ts";
 import type { GuardedStorage } from "../instance/guarded-context.ts";
 import type { OpenTransaction } from "./critical-sections.ts";
 import { atPlatformPace, oneMicrotaskLater } from "./platform-pace.ts";
 
-const methods = ["get", "list", "put", "delete", "deleteAll", "getAlarm", "setAlarm", "deleteAlarm"] as const;
+const methods = ["get", "list", "put", "delete", "getAlarm", "setAlarm", "deleteAlarm"] as const;
 
 /** After the end each method fails as in workerd (2026-12): `delete` and `rollback` throw, and the others reject. */
 export function transactionHandle(
@@ -41,5 +42,5 @@ export function transactionHandle(
     if (transaction.ending === "returned") throw closedError("rollback");
     transaction.end("rollback");
   };
-  return { ...storage, ...Object.fromEntries(guarded), rollback };
+  return { ...storage, ...Object.fromEntries(guarded), deleteAll: refuseDeleteAll, rollback };
 }

@@ -10,7 +10,7 @@
 
 import type { SqlValue } from "../../state-machine.ts";
 import type { Access } from "../instance/access.ts";
-import { classStorage, type StorageScope } from "../instance/class-storage.ts";
+import { classStorage, refuseDeleteAll, type StorageScope } from "../instance/class-storage.ts";
 import type { GuardedStorage } from "../instance/guarded-context.ts";
 import { arrive } from "../sandbox/gates.ts";
 import { openIterator } from "../tables/open-iterator.ts";
@@ -69,6 +69,7 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
     });
   };
   const deleteAll = (): unknown => {
+    if (access().life?.sections.isInTransaction === true) refuseDeleteAll();
     const result = use(() => storage.deleteAll?.());
     unseen()?.lazy.keepSoFar();
     return atPlatformPace(result);
