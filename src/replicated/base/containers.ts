@@ -6,6 +6,8 @@
  * container that the codec carries, a stream in it could leave too early. So both rely on `contentsOf`.
  */
 
+import { standIns } from "./stand-ins.ts";
+
 export type Field = [name: string, item: unknown];
 
 export interface Contents {
@@ -22,9 +24,9 @@ export interface Contents {
  */
 const callMarks = new Set(["remote", "retryable", "overloaded", "durableObjectId", "durableObjectReset"]);
 
-/** Subclasses count as their kind. Functions and the instances of other classes have no contents. */
+/** Subclasses count as their kind. Functions, bindings and the instances of other classes have no contents. */
 export function contentsOf(value: object): Contents | undefined {
-  if (typeof value === "function") return undefined;
+  if (typeof value === "function" || standIns.has(value)) return undefined;
   if (Array.isArray(value)) return { kind: "array", items: value, fields: () => namedItems(value) };
   if (value instanceof Map) return { kind: "map", items: [...value].flat(), fields: () => [] };
   if (value instanceof Set) return { kind: "set", items: [...value], fields: () => [] };

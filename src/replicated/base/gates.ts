@@ -50,4 +50,6 @@ export interface Gates {
   nextSegment(kind?: "posted"): Promise<void>;
   /** A timer, a call or a connection is pending until the returned function is called. Throws to refuse it. */
   busy(): () => void;
+  /** Fails the call to which the running code belongs, even if that code catches the error. */
+  refuse(error: Error): void;
 }

@@ -17,15 +17,21 @@ import {
   encodeCall,
   encodeWrite,
   nameOfCall,
+  returnedIn,
   type Sent,
   type WriteCall,
 } from "../codec/call-codec.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { type BackupStatus, backupStatusMethod } from "../base/replicated-class.ts";
 import { namespaceOf } from "./fan-out.ts";
 import { nameMethod, needsName } from "./ids.ts";
 import { internalPath } from "../../protocol/calls.ts";
 
 /** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
 const clients = new WeakMap<object, ClusterClient>();
+/** For each binding, the groups that are known to have their names. The name of such a group has 63 characters. */
+const namedGroups = new WeakMap<object, BoundedMap<string, true>>();
+const maxNamedGroups = 2000;
 const minPatienceMs = 5000;
 const maxPatienceMs = 3_600_000;
 
@@ -64,7 +70,7 @@ export async function write(target: Target, call: Sent<WriteCall>): Promise<Call
 
 /**
  * Runs `work`. If an object's name is not valid for a group, the group is named by its hash, and so does not know the
- * name. A class from `replicate()` can read the name from `ctx.id`, so the object refuses all calls until it has been
+ * name. A class can read the name from `ctx.id`, so a new object refuses all calls until it has been
  * sent its name. After such a refusal, this function sends the name, and runs `work` again.
  */
 export async function withName<Result>(target: Target, name: string, work: () => Promise<Result>): Promise<Result> {
@@ -72,10 +78,24 @@ export async function withName<Result>(target: Target, name: string, work: () =>
     return await work();
   } catch (error) {
     if (!needsName(error)) throw error;
-    const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-    await write(target, { id, keptMs: 0, method: nameMethod, args: [name] });
+    await sendName(target, name);
     return await work();
   }
+}
+
+/** Resolves once an object has its name. If its group is named by a hash, each isolate asks the nearest node once. */
+export async function ensureName(target: Target, name: string): Promise<void> {
+  const groups = namedGroups.get(namespaceOf(target)) ?? new BoundedMap<string, true>(maxNamedGroups);
+  namedGroups.set(namespaceOf(target), groups);
+  if (target.group === name || groups.has(target.group)) return;
+  const status = returnedIn(await read(target, { method: backupStatusMethod, args: [] }, "stale")) as BackupStatus;
+  if (status.name === null) await sendName(target, name);
+  groups.set(target.group, true);
+}
+
+async function sendName(target: Target, name: string): Promise<void> {
+  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+  await write(target, { id, keptMs: 0, method: nameMethod, args: [name] });
 }
 
 /** Replicates a command that can be repeated. */

@@ -5,6 +5,8 @@
  * be checked. So this counts the length while it writes, for the messages and results that go to WebSocket clients.
  */
 
+import { notData, standIns } from "../base/stand-ins.ts";
+
 /** The most characters of a state or a result that a client receives. */
 export const maxJsonLength = 8_000_000;
 
@@ -26,6 +28,7 @@ export function jsonUpTo(
   // Never more than the text has. The value itself is visited as a member with an empty name.
   let counted = -'"":'.length;
   function count(this: unknown, name: string, given: unknown): unknown {
+    if (standIns.has(given as object)) throw notData(`${what} contains`);
     const item = convert(given);
     // Each element of a typed array becomes a member, and all their names are built first.
     if (ArrayBuffer.isView(item) && "length" in item) check(counted + '"0":0,'.length * Number(item.length));

@@ -24,9 +24,6 @@ import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
 
-/** The read that returns the `BackupStatus`. No class can have a method of this name. */
-export const backupStatusMethod = "#backup";
-
 const marks = {
   /** The version of the tables at the start of the last backup. The next write deletes it. */
   saved: "backup saved",

@@ -22,7 +22,7 @@ test.each([
     const outcomes: unknown[] = [];
     class Sender extends Replicated<{ RAFT_NODE: DurableObjectNamespace<Sender> }> {
       add(): void {
-        if (this.ctx.id.name?.startsWith("cart/") !== true) return;
+        if (this.ctx.id.name !== "cart") return;
         const at = 2 * outcomes.length;
         this.after({ object: "RAFT_NODE", name: `cart${at}`, call: "add" });
         const other = replicas(this.env.RAFT_NODE, this.env).get(`cart${at + 1}`, { timeoutMs: 10_000 });

@@ -24,7 +24,12 @@ function pass(
     });
     const target = groupTarget({ ...env, RAFT_NODE: { getByName } as never }, "default");
     const startMs = world.nowMs;
-    const outcome = await forward(target, new Request("http://example.com/", { method }), isLeft).then(
+    const outcome = await forward(target, new Request("http://example.com/", { method }), {
+      isLeft,
+      mustHaveMoved: false,
+      prepare: () => Promise.resolve(),
+      onSent: () => undefined,
+    }).then(
       (response) => response?.status,
       (error: unknown) => error,
     );

@@ -3,7 +3,7 @@
 import type { Random } from "../../../sim/random.ts";
 import type { Place } from "../../../support/places.ts";
 
-const targets = ["target", "proxiedTarget", "targetNamedLikeAStub", "stubOfTarget", "webStub"] as const;
+const targets = ["target", "proxiedTarget", "targetNamedLikeAStub", "stubOfTarget", "duplicate", "webStub"] as const;
 const functions = ["function", "stubOfFunction"] as const;
 const results = ["result", "resultThroughCapnWeb"] as const;
 const ways = [...results, "callbackArgument", "serviceArgument", "twinArgument", "callbackResult"] as const;
@@ -39,11 +39,12 @@ export function drawCrossings(random: Random, share: number): Crossing[] {
 
 /** A caller knows only the getters of a bare target. Cap'n Web gets any other member as a method, as the manual's table says. */
 function looksLikeMethod(kind: Kind, use: Use): boolean {
-  return use === "missingGetter" || (["stubOfTarget", "webStub"].includes(kind) && getters.some((one) => one === use));
+  return use === "missingGetter" || (kind === "webStub" && getters.some((one) => one === use));
 }
 
 /** Returns the words of the error with which a wrapped class refuses the crossing, if the manual's table has a row for it. */
-export function refusalOf({ way, use }: Crossing): string | undefined {
+export function refusalOf({ kind, way, use }: Crossing): string | undefined {
+  if (["stubOfTarget", "duplicate", "stubOfFunction"].includes(kind)) return "new RpcStub()";
   if (!results.some((one) => one === way)) return undefined;
   if (use === "sink") return "WritableStream";
   return getters.some((one) => one === use) ? "Make it a method" : undefined;

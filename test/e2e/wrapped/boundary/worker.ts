@@ -99,6 +99,7 @@ const kinds: Record<Kind, (owner: Owner) => unknown> = {
   targetNamedLikeAStub: (owner) =>
     new (Object.defineProperty(class extends Session {}, "name", { value: "RpcStub" }))(owner),
   stubOfTarget: (owner) => new RpcStub(new Session(owner)),
+  duplicate: (owner) => new RpcStub(new Session(owner)).dup(),
   webStub: (owner) => new WebStub<object>(new Session(owner)),
   function: (owner) => functionOf(new Session(owner)),
   stubOfFunction: (owner) => new RpcStub(functionOf(new Session(owner)) as () => void),

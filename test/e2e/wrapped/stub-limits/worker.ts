@@ -4,7 +4,7 @@
 // oxlint-disable typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return, typescript/no-unsafe-argument
 
 import { newHttpBatchRpcResponse, RpcStub as WebStub } from "capnweb";
-import { DurableObject, RpcStub, RpcTarget } from "cloudflare:workers";
+import { DurableObject, RpcTarget } from "cloudflare:workers";
 import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../src/index.ts";
 import type { Loose } from "../twins/desk.ts";
 import { erasingStep } from "../../../support/erasing-step.ts";
@@ -46,7 +46,7 @@ class Tally extends DurableObject<Loose> {
   }
 
   adder(): unknown {
-    return new RpcStub((more: number) => this.add() + more);
+    return new WebStub((more: number) => this.add() + more);
   }
 
   async measure(stream: ReadableStream): Promise<number> {

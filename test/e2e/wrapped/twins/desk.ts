@@ -3,7 +3,7 @@
 // The stubs are `Loose`.
 // oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access
 
-import { DurableObject, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
+import { DurableObject, RpcStub, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import { movable, replicas, replicate } from "../../../../src/index.ts";
 import { administer } from "./caller-stories.ts";
 
@@ -23,6 +23,10 @@ export class PlainDesk extends DurableObject {
     this.count();
     if (waits) await scheduler.wait(1);
     return value;
+  }
+
+  ownStub(): unknown {
+    return new RpcStub(String);
   }
 
   count(step = 1): number {
