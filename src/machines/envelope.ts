@@ -8,12 +8,10 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
+import { type KeyTags, tagBytes } from "../cluster/client/call-keys.ts";
 
-export interface Envelope {
-  /** A hash of the caller's idempotency key, or of a random one. */
-  readonly id: Uint8Array;
-  /** A hash of the command, so that the use of the same key for another command is noticed. */
-  readonly fingerprint: Uint8Array;
+/** Without a key of its caller, a command has the tags of a random one. */
+export interface Envelope extends KeyTags {
   /** How long the result is kept. */
   readonly keptMs: number;
   readonly command: Uint8Array;
@@ -34,8 +32,6 @@ export const outcomes = { returned: 0, reused: 1, forgotten: 2 } as const;
  * A longer result is not stored for repetitions. A row has at most 2 MB, and a failed statement would stop the group.
  */
 export const maxKeptResultBytes = 1_900_000;
-/** The length of an id, and of a fingerprint. */
-export const tagBytes = 16;
 const seedBytes = 32;
 
 /**

@@ -8,9 +8,10 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import { decodeHex, encodeHex } from "../bytes/hex.ts";
+import { tagBytes } from "../cluster/client/call-keys.ts";
 import { deletedAtOnce, type KeptResults } from "../replicated/machine/kept-results.ts";
 import type { StateMachine } from "../state-machine.ts";
-import { decodeEnvelope, encodeEnvelope, type Envelope, outcomes, tagBytes } from "./envelope.ts";
+import { decodeEnvelope, encodeEnvelope, type Envelope, outcomes } from "./envelope.ts";
 
 type Hooks = Required<Pick<StateMachine, "addedBytes" | "grows" | "keptResult" | "mustWait" | "sweeps">>;
 

@@ -116,8 +116,8 @@ export function reworded(advice: RegExp, instead: string): (error: unknown) => n
 }
 
 /**
- * Like `reworded`, for the sentence in which `ClusterClient` recommends an `Idempotency-Key`. Neither a stub nor a move
- * takes such a key.
+ * Like `reworded`, for the sentence in which `ClusterClient` recommends an `Idempotency-Key`. Only the HTTP API
+ * has that header.
  */
 export function advising(instead: string): (error: unknown) => never {
   return reworded(/[^.]*Idempotency-Key[^.]*\.$/, ` ${instead}`);

@@ -48,6 +48,7 @@ export class SpaceCheck {
   /** The size of the database before the batch and before the present command. */
   private readonly before = { batch: 0, command: 0 };
   private earlierLogBytes = 0;
+  private resultCopies = 1;
 
   constructor(object: SpaceCheck["object"]) {
     this.object = object;
@@ -66,7 +67,13 @@ export class SpaceCheck {
   /** @param logBytes the length of the earlier entries of the batch */
   beginCommand(logBytes: number): void {
     this.earlierLogBytes = logBytes;
+    this.resultCopies = 1;
     if (this.free !== undefined) this.before.command = this.object.storedBytes();
+  }
+
+  /** Call it if the result of the present command is kept under a key too. */
+  keepsTwice(): void {
+    this.resultCopies = 2;
   }
 
   /** Throws unless the command fits, with all that the method has just written. */
@@ -85,7 +92,7 @@ export class SpaceCheck {
   fits({ recordBytes, resultBytes: keptBytes, changes }: Writes): boolean {
     const { free, before } = this;
     if (free === undefined) return true;
-    const [storedBytes, resultBytes] = [this.object.storedBytes(), keptBytes ?? 0];
+    const [storedBytes, resultBytes] = [this.object.storedBytes(), (keptBytes ?? 0) * this.resultCopies];
     const isDeletion = deletes(changes?.() ?? []);
     // A call of a wrapped class that has only read keeps no result.
     const isKept = keptBytes !== undefined && (recordBytes > 0 || this.object.awaits !== true);

@@ -1,0 +1,41 @@
+/**
+ * The rules of a caller's key, by which a group recognizes that the caller itself has repeated a command or a call.
+ *
+ * The group keeps the first result under a hash of the key, together with a hash of what was sent.
+ */
+
+import { sha256 } from "../../bytes/digest.ts";
+import { ApiError } from "../base/errors.ts";
+
+/** The length of an id, and of a fingerprint. */
+export const tagBytes = 16;
+export const keyKeptMs = 24 * 3_600_000;
+/** The advice after a failure that leaves the outcome unknown. */
+export const repeatWithKey = "Repeat it with the same key.";
+
+export interface KeyTags {
+  /** A hash of the key. */
+  readonly id: Uint8Array;
+  /** A hash of what was sent, so that the use of the same key for something else is noticed. */
+  readonly fingerprint: Uint8Array;
+}
+
+/** Null stands for no key, as a missing header does. An empty key would join unrelated calls. */
+export function checkedKey(key: unknown = null): string | null {
+  if (key !== null && (typeof key !== "string" || key === "")) {
+    throw new ApiError("invalid_parameter", "The key must be a string that is not empty, or null.");
+  }
+  // UTF-8 has the same bytes for each lone surrogate, so different keys would count as one.
+  if (key?.isWellFormed() === false) throw new ApiError("invalid_parameter", "The key has a lone surrogate.");
+  return key;
+}
+
+export async function tagsOf(key: string, sent: Uint8Array): Promise<KeyTags> {
+  const tagOf = async (content: Uint8Array | string) => (await sha256(content)).subarray(0, tagBytes);
+  return { id: await tagOf(key), fingerprint: await tagOf(sent) };
+}
+
+export function reusedKey(what: "command" | "call", advice = ""): ApiError {
+  const message = `This key was used for another ${what}. Give each ${what} its own key.${advice}`;
+  return new ApiError("idempotency_key_reused", message);
+}

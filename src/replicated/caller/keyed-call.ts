@@ -1,0 +1,48 @@
+/** Sends a call of a method under its caller's key, and turns the refusals of that key into errors. */
+
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Target } from "../../cluster/access/target.ts";
+import { reusedKey, tagsOf } from "../../cluster/client/call-keys.ts";
+import { write } from "../calls/object-calls.ts";
+import {
+  type CallResult,
+  encodeCall,
+  keyPrefix,
+  keyRefusalIn,
+  type Sent,
+  type WriteCall,
+} from "../codec/call-codec.ts";
+import { lacksMethod } from "./method-call.ts";
+
+const withoutKey = "Use a stub without a key.";
+
+export async function writeWithKey(target: Target, call: Sent<WriteCall>, key: string): Promise<CallResult> {
+  const tags = await tagsOf(key, encodeCall({ method: call.method, args: call.args }));
+  const result = await write(target, { ...call, key: tags });
+  // A leader of 0.9.0 takes the key for a part of the method's name.
+  if (lacksMethod(result, keyPrefix)) {
+    const message =
+      "The object's leader runs a release without keys. Repeat the call with the same key after the deploy.";
+    throw new ApiError("unavailable", message, { ambiguous: false });
+  }
+  switch (keyRefusalIn(result)) {
+    case undefined:
+      return result;
+    case "reused":
+      throw reusedKey("call", " A stub with a key is for one call, apart from the methods in `static reads`.");
+    case "restored":
+      throw new ApiError(
+        "idempotency_key_reused",
+        "This key was used before the object was restored or moved, so its call may have been undone. Read the state, and use a new key.",
+      );
+    case "wrapped":
+      throw takesNoKey(
+        "A class from replicate()",
+        "Pass the key as an argument, and store it with the method's writes.",
+      );
+  }
+}
+
+export function takesNoKey(what: string, advice = withoutKey): ApiError {
+  return new ApiError("invalid_parameter", `${what} takes no key. ${advice}`);
+}
