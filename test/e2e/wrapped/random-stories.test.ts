@@ -1,10 +1,14 @@
 /** Tests that a wrapped object lives as a plain one does, on test/e2e/wrapped/random-stories/worker.ts. */
 
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { startCluster } from "../../../src/local/testing.ts";
 import { isLong, seeds } from "../../support/extent.ts";
+import { steady } from "../../support/steady-timing.ts";
 import { drawnMembers, membersOf } from "./random-stories/drawn.ts";
 import { drawChapters } from "./random-stories/story.ts";
 import { type Config, tellStories } from "./random-stories/tell.ts";
+import { Twin } from "./random-stories/twin.ts";
 
 const chosenSeeds = process.env["STORY_SEEDS"]?.split(",").map(Number);
 const chapters = isLong ? 6 : 2;
@@ -19,6 +23,17 @@ test("the usual seeds draw exactly the members and options that the stories clai
   });
   expect(new Set(steps.flatMap(membersOf))).toEqual(drawnMembers);
 });
+
+test("a room can leave memory after a Worker has aborted a fetch and responded at once", async () => {
+  await using cluster = await startCluster({
+    config: join(import.meta.dirname, "random-stories/wrangler.toml"),
+    vars: steady,
+  });
+  const room = new Twin(cluster, "wrapped", "aborted");
+  for (let count = 0; count < 5; count += 1) await room.giveUp();
+  // workerd gives up after 30 s, and a node keeps an unclaimed call for longer.
+  await expect(room.hibernate()).resolves.toBeUndefined();
+}, 120_000);
 
 test.each<[string, Config, number[]]>([
   ["at the newest date", "wrangler.toml", newSeeds],
