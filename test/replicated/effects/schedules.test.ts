@@ -117,7 +117,7 @@ test.each([1, 2, 3])("each method takes effect once, however long it and others 
   ringUntil(node, 3000);
   expect(new Set(notesOf(node))).toEqual(new Set(texts.filter((text) => text.endsWith(" 0"))));
   ringUntil(node, 3 * dayMs);
-  expect(notesOf(node).toSorted()).toEqual(texts.toSorted());
+  expect(notesOf(node).map(String).toSorted()).toEqual(texts.toSorted());
   expect([node.machine.failingSchedule, node.machine.nextTimerMs()]).toEqual([undefined, null]);
 });
 

@@ -1,6 +1,7 @@
 /** Tests the keys with which callers repeat a call of a method, in virtual time. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { replicate } from "../../../src/replicated/replicate.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
@@ -86,7 +87,7 @@ test.each(seeds({ share: 3, all: 12 }))(
       const [id, nodeClass] = [random.pick(nodes), random.pick([Book, Book, OldBook])];
       deployment.timeline.after(random.below(300), deployment.isolate(random).actor, () => change(id, { nodeClass }));
       await repeat(random.pick(keys)).catch((error: unknown) => {
-        expect(error).toMatchObject({ code: expect.stringMatching(/^(unavailable|timeout|no_leader)$/) as unknown });
+        if (!(error instanceof ApiError && ["unavailable", "timeout", "no_leader"].includes(error.code))) throw error;
       });
     }
     await pass(1000);
