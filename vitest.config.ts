@@ -96,7 +96,7 @@ export default defineConfig({
             miniflare: {
               d1Databases: ["D1"],
               r2Buckets: ["RAFT_BACKUPS"],
-              bindings: { ...newProjectVariables, RAFT_EFFECT_HOSTS: ["pay.example.com"], RAFT_CHECK_METHODS: true },
+              bindings: { ...newProjectVariables, RAFT_EFFECT_HOSTS: ["pay.example.com"] },
               durableObjects: {
                 GATE: { className: "Gate", useSQLite: true },
                 SINK: { className: "Sink", useSQLite: true },

@@ -44,10 +44,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    *
    * - `"every-start"`: on each instance, as in a plain object. It can load fields, and its writes must be safe to
    *   repeat.
-   * - `"once-per-version"`: in a new object, and when `version` rises. It can't load fields.
+   * - `"once-per-version"`: in a new object, and when `version` rises. It fails if it sets a field.
    *
-   * Set it in every class that has a setup. If it is missing and the class has no `onCreate`, a setup that writes again
-   * on a later instance fails the call.
+   * Set it in every class that has a setup. If it is missing and the class has no `onCreate`, a setup that tries to
+   * write again on a later instance fails the call.
    */
   static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */
@@ -241,8 +241,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** What the present call can ask for. */
   #recording(name: string): Pick<Scope, "parts"> & { readonly command: CommandContext } {
     const { parts, command } = this.#host.access.present(`${name}()`);
-    if (command === undefined) throw new Error(`${name}() can only be used during a replicated call that may write.`);
-    return { parts, command };
+    if (command !== undefined) return { parts, command };
+    return this.#host.access.refuse(`${name}() can only be used during a replicated call that may write.`);
   }
 
   #requireMethod(name: unknown): void {

@@ -5,6 +5,7 @@ import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../src/protocol/calls.ts";
+import { visitUrl } from "../../src/replicated/transfer/former-object.ts";
 import { meetMethod } from "../../src/replicated/codec/claim.ts";
 import { checkPredictions } from "../sim/check/predictions.ts";
 import { Random } from "../sim/random.ts";
@@ -112,7 +113,10 @@ export class Deployment<Net extends Network = Network, Time extends Timeline = T
       };
       return {
         fetch: (url: string, init: Call["init"]) =>
-          exchange(this.runtime, { from, callee: reach(), what: url.slice(internalOrigin.length), url, init }),
+          // No plain object exists here, and each object of a deployment counts as a node.
+          url === visitUrl
+            ? Promise.resolve(new Response(null, { status: 204 }))
+            : exchange(this.runtime, { from, callee: reach(), what: url.slice(internalOrigin.length), url, init }),
         [meetMethod]: (...args: unknown[]) =>
           callMethod(this.runtime, { from, callee: reach(), method: meetMethod, args }),
       };

@@ -271,16 +271,25 @@ test("the code that creates the tables can set the alarm", async () => {
 
 test("a call of a binding happens once, and only if its method has taken effect", async () => {
   const object = lab("bindings", "");
-  const seen: string[] = [];
+  await D1.exec("CREATE TABLE made (name)");
   const call = (name: string): Promise<unknown> =>
-    object.run(({ env, stub: kept }) => {
-      const stub = name === "one" ? (env["LAB"] as typeof LAB).getByName("other/n1") : kept;
-      void stub.fetch("http://node/").then(() => seen.push(name));
+    object.run((kept) => {
+      void (kept.env["D1"] as D1Database).prepare("INSERT INTO made VALUES (?)").bind(name).run();
       if (name === "throws") throw new Error("no");
     });
   await expect(call("throws")).rejects.toThrow("no");
   for (const name of ["one", "two"]) await call(name);
-  await expect.poll(() => seen).toEqual(["one", "two"]);
+  await expect.poll(() => D1.prepare("SELECT name FROM made ORDER BY name").raw()).toEqual([["one"], ["two"]]);
+});
+
+test("a method can't wait for the call of a stub, whether it has made or kept that stub", async () => {
+  const object = lab("stubs", "");
+  for (const isKept of [false, true]) {
+    const call = object.run(({ env: own, stub }) => {
+      void (isKept ? stub : (own["LAB"] as typeof LAB).getByName("other/n1")).fetch("http://node/").then(String);
+    });
+    await expect(call).rejects.toThrow("Make the call without await or then()");
+  }
 });
 
 test("values are stored and listed as in a plain object", async () => {
@@ -507,22 +516,21 @@ test("work that an error has left behind ends before the next call, however long
 
 test("work that is not awaited has the timers of its call, however long it computes", async () => {
   const object = lab("long-work", "CREATE TABLE t (a)");
-  const job = async ({ sql }: Kept): Promise<void> => {
+  const job = async ({ sql }: Kept, lastMs: number): Promise<void> => {
     for (let turn = 0; turn < 3; turn += 1) await computeLong().then(() => sleep(0));
     clearInterval(setTimeout(() => sql.exec("INSERT INTO t VALUES (2)"), 0));
-    const refusal = await sleep(5).catch(String);
-    sql.exec("INSERT INTO t VALUES (?)", String(refusal));
+    await sleep(lastMs).catch(String);
+    sql.exec("INSERT INTO t VALUES (1)");
   };
-  await object.wait((kept) => Promise.resolve(void job(kept)));
-  expect(await object.exec("SELECT a FROM t")).toEqual([[expect.stringContaining("setTimeout() can't be used")]]);
+  await expect(object.wait((kept) => Promise.resolve(void job(kept, 5)))).rejects.toThrow("setTimeout() can't be used");
+  await object.wait((kept) => Promise.resolve(void job(kept, 0)));
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
 test("a call that work makes after it has computed for long is dropped with its method", async () => {
   const [object, other] = [lab("late-caller", ""), lab("late-callee", "CREATE TABLE t (a)")];
   const start = (value: number): void =>
-    void computeLong()
-      .then(() => other.exec("INSERT INTO t VALUES (?)", value))
-      .catch(String);
+    void computeLong().then(() => void other.exec("INSERT INTO t VALUES (?)", value).catch(String));
   await expect(object.wait(() => [start(1), start])).rejects.toThrow("function");
   await object.wait(() => start(2));
   await expect.poll(() => other.exec("SELECT a FROM t")).toEqual([[2]]);
@@ -633,13 +641,13 @@ test.each([sleep, (ms: number) => scheduler.wait(ms)])(
         await Promise.resolve(500).then(wait).catch(String);
       }
     };
-    await lab("loop", "").wait(() => void loop());
+    await expect(lab("loop", "").wait(() => void loop())).rejects.toThrow("can't be used");
     state.isOver = true;
     expect(state.turns).toBeLessThan(10_000);
   },
 );
 
-test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
+test("a refusal in work that is not awaited fails its call, even if the class catches it", async () => {
   const object = lab("cut-short", "CREATE TABLE t (a)");
   const work = async ({ sql }: Kept, wait: () => unknown): Promise<void> => {
     sql.exec("INSERT INTO t VALUES (1)");
@@ -649,8 +657,10 @@ test("a refusal in work that is not awaited fails its call, unless the class cat
   const [timer, cache] = [() => sleep(5), () => caches.open("a")];
   await expect(object.run((kept) => kept.ctx.waitUntil(work(kept, timer)))).rejects.toThrow("setTimeout()");
   await expect(object.wait((kept) => kept.ctx.waitUntil(work(kept, cache)))).rejects.toThrow("caches");
-  await object.wait((kept) => kept.ctx.waitUntil(work(kept, timer).catch(() => undefined)));
-  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
+  await expect(object.wait((kept) => kept.ctx.waitUntil(work(kept, timer).catch(String)))).rejects.toThrow(
+    "setTimeout()",
+  );
+  expect(await object.exec("SELECT a FROM t")).toEqual([]);
 });
 
 test("fields that throw when they are read keep no call from running", async () => {

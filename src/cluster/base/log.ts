@@ -20,7 +20,6 @@ export interface AccessLine {
     | "webhook_failed"
     | "setup_failed"
     | "move_failed"
-    | "plain_data_left"
     | "internal_error";
   readonly [field: string]: string | number | null;
 }

@@ -18,7 +18,7 @@ export function withOwnBinding(id: DurableObjectId, env: Env): Env {
 }
 
 /** An id need not have its name, and can belong to a jurisdiction. But only its own namespace parses it. */
-function hasId(namespace: DurableObjectNamespace, id: DurableObjectId): boolean {
+export function hasId(namespace: DurableObjectNamespace, id: DurableObjectId): boolean {
   try {
     return namespace.idFromString(id.toString()).equals(id);
   } catch {

@@ -8,6 +8,7 @@
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, isNamespace } from "../../env.ts";
+import { hasId } from "../../node/base/own-binding.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 
 /** The environment of a group whose nodes are objects of this class. */
@@ -28,20 +29,6 @@ export function circumstances(env: object): Circumstances {
   return { timeMs: Date.now(), seed: crypto.getRandomValues(new Uint8Array(seedBytes)), hosts: effectHosts(env) };
 }
 
-/**
- * Whether a call fails when the library has refused something in an alarm or in background work, which no caller would
- * otherwise see. By default it does under the profiles for one machine.
- */
-export function isStrict(env: Env): boolean {
-  if ("RAFT_STRICT" in env) return String(env.RAFT_STRICT) === "true";
-  return env.RAFT_PROFILE === "laptop" || env.RAFT_PROFILE === "test";
-}
-
-/** Whether the log has a line for each error that undoes writes. */
-export function checksMethods(env: object): boolean {
-  return "RAFT_CHECK_METHODS" in env && String(env.RAFT_CHECK_METHODS) === "true";
-}
-
 /** The hosts that effects may call. */
 export function effectHosts(env: object): readonly string[] {
   const hosts: unknown = "RAFT_EFFECT_HOSTS" in env ? env.RAFT_EFFECT_HOSTS : [];
@@ -51,14 +38,12 @@ export function effectHosts(env: object): readonly string[] {
 
 /** The environment of a node. It calls its peers through the binding of its own class. */
 export function nodeEnvironment(id: DurableObjectId, env: object): Env {
-  const { name } = id;
-  if (name === undefined) {
-    throw new Error("A replicated object has a name, and no id. Call it with replicas(binding).get(name).");
-  }
+  const { name = "" } = id;
   // Its peers and its effects would be objects outside of the jurisdiction.
   if (id.jurisdiction !== undefined) throw new Error("A replicated object cannot be restricted to a jurisdiction.");
   const own = Object.values(env).find((binding) => {
-    return isNamespace(binding) && binding.idFromName(name).equals(id);
+    // A visited plain object can have a name with a lone surrogate, which arrives changed.
+    return isNamespace(binding) && (binding.idFromName(name).equals(id) || hasId(binding, id));
   }) as DurableObjectNamespace | undefined;
   if (own === undefined) throw new Error("The Worker's configuration has no binding for the class of this object.");
   return groupEnvironment(own, env);

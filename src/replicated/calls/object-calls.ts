@@ -17,6 +17,7 @@ import {
   encodeCall,
   encodeWrite,
   nameOfCall,
+  needsDeploy,
   returnedIn,
   type Sent,
   type WriteCall,
@@ -95,7 +96,9 @@ export async function ensureName(target: Target, name: string): Promise<void> {
 
 async function sendName(target: Target, name: string): Promise<void> {
   const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-  await write(target, { id, keptMs: 0, method: nameMethod, args: [name] });
+  const result = await write(target, { id, keptMs: 0, method: nameMethod, args: [name] });
+  // The object can't start, as beside a plain object with data.
+  if (result.kind === "threw" && needsDeploy(result.error)) throw result.error;
 }
 
 /** Replicates a command that can be repeated. */

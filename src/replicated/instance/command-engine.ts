@@ -11,6 +11,6 @@ import { ClassCode } from "./class-code.ts";
 export const commandEngine: EngineKind<Engine> = {
   start: ({ definition, access }) => ({
     code: new ClassCode(definition, access),
-    refused: (error) => access.scope?.refused(error),
+    refused: (error) => access.refused(error),
   }),
 };

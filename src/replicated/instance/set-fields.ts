@@ -1,8 +1,8 @@
 /**
  * Notices whether code sets the public fields of an instance.
  *
- * A setup that runs once per version can't load fields, because another instance serves the calls. `Construction` warns
- * of that by comparing the fields before and after the setup, including the contents of their maps, sets and arrays.
+ * A setup that runs once per version can't load fields, because another instance serves the calls. `Construction`
+ * notices that by comparing the fields before and after the setup, including the contents of their maps, sets and arrays.
  * An assignment counts even if it leaves the value as it was. Private fields can't be seen.
  */
 

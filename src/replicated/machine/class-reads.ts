@@ -79,7 +79,7 @@ export class ClassReads {
     const { object, state } = this.host;
     if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
     if (state.version === 0) {
-      throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
+      throw state.failure ?? new Error("The object has not started. Call any of its methods to see the error.");
     }
     const result = this.read(method, []);
     const decoded = result === null ? null : decodeResult(result);

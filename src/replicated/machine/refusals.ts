@@ -3,8 +3,7 @@
  *
  * A refusal is an error that the library throws where an ordinary Durable Object would have gone on. It usually reaches
  * the caller of the method. But an alarm or background work has no caller, so its author might never learn of it. So
- * the node stores the last such refusal, and its status shows that for a week. Under `RAFT_STRICT` it also fails the
- * next call.
+ * the node stores the last such refusal, and its status shows that for a week.
  */
 
 import { hasTable } from "../../sql/definitions.ts";
@@ -22,7 +21,7 @@ const shownMs = 7 * 86_400_000;
 const repeatMs = 60_000;
 const maxReasonLength = 1000;
 
-type Row = { method: string; reason: string; atMs: number; failsCall: number };
+type Row = { method: string; reason: string; atMs: number };
 
 export class Refusals {
   private readonly sql: Sql;
@@ -34,7 +33,7 @@ export class Refusals {
   constructor(sql: Sql, object: ReplicatedClass) {
     this.sql = sql;
     this.object = object;
-    const select = `SELECT method, reason, at_ms AS atMs, fails_call AS failsCall FROM ${table}`;
+    const select = `SELECT method, reason, at_ms AS atMs FROM ${table}`;
     if (hasTable(sql, table)) [this.row] = sql.exec<Row>(select).toArray();
   }
 
@@ -49,35 +48,27 @@ export class Refusals {
    *
    * @param name the method's name, or empty for code outside of a call
    */
-  add(name: string, text: string, failsCall = this.object.isStrict): boolean {
+  add(name: string, text: string): boolean {
     const [method, reason] = [name === alarmMethod ? "alarm" : name, text.slice(0, maxReasonLength)];
     const { row } = this;
     if (row?.method === method && row.reason === reason && Date.now() - row.atMs < repeatMs) return false;
-    this.row = { method, reason, atMs: Date.now(), failsCall: Number(failsCall) };
+    this.row = { method, reason, atMs: Date.now() };
     this.isStored = false;
     return true;
   }
 
-  /** Stores and logs a warning, which fails no call even under `RAFT_STRICT`. */
+  /** Remembers a refusal, and logs it unless it repeats the last one. */
   warn(method: string, reason: string): void {
-    if (this.row?.failsCall !== 1 && this.add(method, reason, false)) this.object.failed(method, reason);
-  }
-
-  /** Under `RAFT_STRICT`, throws the last unseen refusal once, so that the present call fails in its place. */
-  throwIfUnseen(): void {
-    const { row } = this;
-    if (row?.failsCall !== 1 || !this.object.isStrict) return;
-    [row.failsCall, this.isStored] = [0, false];
-    const where = row.method === "" ? "Work in the background" : `${row.method}()`;
-    throw new Error(`${where} was refused earlier, which fails this call under RAFT_STRICT. ${row.reason}`);
+    if (this.add(method, reason)) this.object.failed(method, reason);
   }
 
   /** Writes the last refusal to the table. Do not call it within a transaction that will be undone. */
   store(): void {
     const { row, sql } = this;
     if (this.isStored || row === undefined || !hasTable(sql, "replicated_state")) return;
+    // 0.9.0 reads the last column after a rollback.
     sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, method, reason, at_ms, fails_call)`);
-    sql.exec(`REPLACE INTO ${table} VALUES (1, ?, ?, ?, ?)`, row.method, row.reason, row.atMs, row.failsCall);
+    sql.exec(`REPLACE INTO ${table} VALUES (1, ?, ?, ?, 0)`, row.method, row.reason, row.atMs);
     this.isStored = true;
   }
 }

@@ -11,7 +11,7 @@
 
 import { asOfNow } from "./binding-values.ts";
 import { gatedRequest, gatedUpload } from "./channels.ts";
-import { presentOutput } from "./deferred-calls.ts";
+import { heldResult, presentOutput } from "./deferred-calls.ts";
 import { gatedFetch, signalOf } from "./gated-calls.ts";
 import { type Gates, presentGates, whenReleased } from "./gates.ts";
 import type { Interceptor } from "../../sandbox/global-patch.ts";
@@ -57,7 +57,7 @@ export function holdFetch(): Interceptor {
       if (gates === undefined) return await whenReleased(output as Gates, () => real(...gated));
       return await gatedFetch(gates, signalOf(gated), (signal) => sendWith(signal, real, gated, isReplaced));
     };
-    if (output !== undefined) return send();
+    if (output !== undefined) return heldResult(send());
     const signal = isReplaced ? undefined : signals?.getStore();
     return signal === undefined ? watched(() => real(...args)) : sendBeside(signal, real, args);
   };

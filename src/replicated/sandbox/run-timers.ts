@@ -13,7 +13,7 @@
 import { endTimer, startTimer } from "./gated-timers.ts";
 import { presentGates } from "./gates.ts";
 import { intercept } from "../../sandbox/global-patch.ts";
-import { type MethodRun, presentRun } from "./late-code.ts";
+import { checkLeftWork, type MethodRun, presentRun } from "./late-code.ts";
 import { endLostRun } from "../../sandbox/lost-run.ts";
 import { quiet, quietMicrotasks } from "../base/steps.ts";
 
@@ -66,7 +66,7 @@ export class RunTimers {
    */
   end(): void {
     let yields = 0;
-    this.observer = { progress: () => yields, yielded: () => void (yields += 1), waits: () => undefined };
+    this.observer = { progress: () => yields, yielded: () => void (yields += 1), waits: checkLeftWork };
   }
 
   /** Returns undefined where a real timer is needed. */

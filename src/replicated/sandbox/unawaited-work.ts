@@ -3,15 +3,17 @@
  *
  * Suppose that a method calls `void this.refresh()`, which awaits `fetch` and then writes. A method that may not wait
  * is refused that `fetch`, but no code awaits the error. The call would succeed without the write. So each `Run` has an
- * `UnawaitedWork`, which watches the refusals, the unhandled rejections and `ctx.waitUntil`.
+ * `UnawaitedWork`, which watches the refusals and `ctx.waitUntil`.
  *
- * As in an ordinary Durable Object, an error in such work does not fail the call. An uncaught refusal of a timer does.
- * In an `async` method, so do a refused `fetch` and work of `ctx.waitUntil` that outlasts the call, unless the method
- * has called a binding. The `waitUntil` of `cloudflare:workers` hides all of these from the call.
+ * As in an ordinary Durable Object, other errors in such work do not fail a call. They do fail a migration, which would
+ * otherwise count as done and never run again.
  */
 
 import type { DeferredCall } from "../base/gates.ts";
+import { asyncHooks } from "../base/node-compat.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import { refusalIn } from "./deferred-calls.ts";
 
 /**
  * After this many refusals in one call, the code seems to catch them in a loop. Timers with a delay are then real ones,
@@ -20,66 +22,79 @@ import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from 
 const maxRefusals = 100;
 /** The events of the global scope. Node.js has none. */
 const events = globalThis as Partial<Pick<EventTarget, "addEventListener" | "removeEventListener">>;
+const rejectionEvents = ["unhandledrejection", "rejectionhandled"];
 
 export class UnawaitedWork {
-  /** The first refusal of the run. */
-  refusal: Error | null = null;
-  hasRefusedTimer = false;
+  private first: Error | null = null;
   private refusals = 0;
   /** The promises of `ctx.waitUntil` that have not settled. */
   private readonly open = new Set<Promise<unknown>>();
-  private hasRejection = false;
+  /** The reasons of the rejections that no code has handled, by their promises. Null unless they are watched. */
+  private rejections: Map<unknown, unknown> | null = null;
   private readonly deferred: readonly DeferredCall[];
+  private readonly isOwnCode: () => boolean;
 
-  constructor(deferred: readonly DeferredCall[]) {
+  /** @param isOwnCode whether the present async context is that of the run */
+  constructor(deferred: readonly DeferredCall[], isOwnCode: () => boolean) {
     this.deferred = deferred;
+    this.isOwnCode = isOwnCode;
   }
 
-  readonly refused = (error: Error, isTimer: boolean): void => {
-    if (this.refusal === null) events.addEventListener?.("unhandledrejection", this.rejected);
-    this.refusal ??= error;
+  /** A refusal that the run has met. */
+  get refusal(): Error | null {
+    return this.first ?? refusalIn(this.deferred) ?? null;
+  }
+
+  readonly refused = (error: Error): void => {
+    this.first ??= error;
     this.refusals += 1;
-    this.hasRefusedTimer ||= isTimer;
   };
 
   /** Whether a loop seems to catch each refusal. It must neither keep the call open nor the next event from coming. */
   readonly isLooping = (): boolean => this.refusals >= maxRefusals;
 
+  watchRejections(): void {
+    this.rejections = new Map();
+    for (const name of rejectionEvents) events.addEventListener?.(name, this.noteRejection);
+  }
+
   /** Takes a promise of `ctx.waitUntil`. */
   add(promise: Promise<unknown>): void {
     this.open.add(promise);
-    void promise.catch(this.rejected).then(() => this.open.delete(promise));
+    void promise.catch((error: unknown) => this.rejections?.set(promise, error)).then(() => this.open.delete(promise));
   }
 
   /** Waits for the promises of `ctx.waitUntil`, for as many microtasks as an awaited promise would get. */
   *settle(progress: () => number): Steps<void> {
-    for (let idle = 0; this.isOpen && idle < maxIdleMicrotasks;) {
+    for (let idle = 0; this.open.size > 0 && idle < maxIdleMicrotasks;) {
       const before = progress();
       yield { progress };
       idle = progress() === before ? idle + quietMicrotasks : 0;
     }
   }
 
-  /** @param isAsync false for a method that has returned no promise, whose work may reach the outside after the call */
-  throwIfCutShort(isAsync: boolean): void {
-    if (this.refusal !== null && this.hasRejection && (isAsync || this.hasRefusedTimer)) throw this.refusal;
-    if (!isAsync || !this.isOpen) return;
+  throwIfOpen(): void {
+    if (this.open.size === 0) return;
     throw new WaitsForOutside(
-      "Work in ctx.waitUntil() can only await the storage and bindings. Call other services with this.after().",
+      "Work in ctx.waitUntil() can only await the storage. Call other services with this.after().",
     );
   }
 
+  throwIfRejected(): void {
+    for (const cause of this.rejections?.values() ?? []) {
+      throw new Error(`Work that it does not await has failed: ${thrownText(cause)}`, { cause });
+    }
+  }
+
   end(): void {
-    if (this.refusal !== null) events.removeEventListener?.("unhandledrejection", this.rejected);
+    if (this.rejections === null) return;
+    for (const name of rejectionEvents) events.removeEventListener?.(name, this.noteRejection);
   }
 
-  /** Work that waits for a binding can only go on after the call. */
-  private get isOpen(): boolean {
-    return this.open.size > 0 && this.deferred.length === 0;
-  }
-
-  /** Any rejection after a refusal counts, because a library can have replaced the refusal's error with its own. */
-  private readonly rejected = (): void => {
-    this.hasRejection ||= this.refusal !== null;
+  /** Without an async context, a rejection of another object can't be told from one of this run, and counts too. */
+  private readonly noteRejection = (event: Event): void => {
+    const { type, promise, reason } = event as PromiseRejectionEvent;
+    if (type === "rejectionhandled") this.rejections?.delete(promise);
+    else if (asyncHooks === undefined || this.isOwnCode()) this.rejections?.set(promise, reason);
   };
 }

@@ -99,7 +99,7 @@ export class ChangeNotices implements Part {
   private hasBegun = false;
   /** Whether a plain object is moving in for the first time. It registers when it has arrived. */
   private isArriving = false;
-  private isAbsent = false;
+  isAbsent = false;
   private isSending = false;
   /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
   private quietUntilMs = 0;

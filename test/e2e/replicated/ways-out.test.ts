@@ -50,7 +50,7 @@ beforeAll(async () => {
       buckets: ["BUCKET"],
       configured: { config: { env: { DB: { type: "d1", id: "db" } } } } as never,
       namespaces: ["KV"],
-      variables: { API, RAFT_STRICT: false, ...steady },
+      variables: { API, ...steady },
       compatibilityDate: readDeployment().compatibilityDate,
     })),
   );

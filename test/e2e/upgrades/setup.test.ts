@@ -91,14 +91,14 @@ test("without setupRuns, a setup runs if it has nothing left to write, or if the
 });
 
 test('a setup with "once-per-version" runs again only when the version rises', async () => {
-  const names = ["credit", "load", "insert-created"];
+  const names = ["credit", "insert-created"];
   for (const version of [1, 2]) {
     await deploy("present", { setupRuns: "once-per-version", version });
     for (const name of names) await call(name, "fail");
     expect(await totals(...names)).toEqual(names.map(() => 5 * version));
   }
   expect(await call("credit", "status")).toBeNull();
-  expect(await call("load", "status")).toContain("a field that no call will see");
+  expect(await call("load", "total")).toContain("a field that no call will see");
 });
 
 test('a setup with "every-start" writes on each instance', async () => {

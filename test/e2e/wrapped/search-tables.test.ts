@@ -19,7 +19,6 @@ beforeAll(async () => {
       // An unintended election would interrupt a call that waits. A node that was cut off needs a snapshot.
       variables: {
         RAFT_PROFILE: "world",
-        RAFT_STRICT: false,
         RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       },
       compatibilityDate: readDeployment().compatibilityDate,

@@ -1,42 +1,32 @@
 /** Tests that the callers of a wrapped class see what those of a plain object see. */
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { type LocalWorker, startWorkers } from "../../../src/local/local-worker.ts";
 import { isLong } from "../../support/extent.ts";
-import { projectPath } from "../../support/source-tree.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { patience } from "../patience.ts";
 import { alike, containers, leaves, type Plan } from "./twins/caller-stories.ts";
 import { refusals } from "./twins/differences.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "durable-raft-callers-"));
-
-async function start(worker: Pick<LocalWorker, "entry" | "script" | "objects">, statePath?: string) {
+async function start(worker: Pick<LocalWorker, "entry" | "objects">) {
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const [variables, lines] = [{ ...steady, RAFT_PROFILE: "laptop" }, [] as string[]];
-  const miniflare = await startWorkers(
-    [{ name: "desks", compatibilityDate, compatibilityFlags, variables, ...worker }],
-    { onLog: (line) => lines.push(line), ...(statePath !== undefined && { statePath }) },
-  );
+  const variables = { ...steady, RAFT_PROFILE: "laptop" };
+  const miniflare = await startWorkers([
+    { name: "desks", compatibilityDate, compatibilityFlags, variables, ...worker },
+  ]);
   const url = await miniflare.unsafeGetDirectURL("desks");
   const post = async (body: unknown): Promise<unknown> =>
     await (await fetch(url, { method: "POST", body: JSON.stringify(body) })).json();
-  return { post, lines, stop: () => miniflare.dispose() };
+  return { post, stop: () => miniflare.dispose() };
 }
 
 const desks = await start({
   entry: "test/e2e/wrapped/twins/caller-worker.ts",
   objects: { plain: "PlainDesk", wrapped: "WrappedDesk", moving: "MovableDesk", moved: "MovedDesk" },
 });
-afterAll(async () => {
-  await desks.stop();
-  rmSync(folder, { recursive: true });
-});
+afterAll(desks.stop);
 
 const tell = (kind: string, story: string, input?: unknown, name = "shared"): Promise<unknown> =>
   desks.post({ kind, story, name, input });
@@ -100,53 +90,4 @@ test.each(
   const outcome = await tell("wrapped", name, null, "refusals");
   expect(outcome).toEqual({ threw: expect.stringContaining(remedy) as unknown });
   expect(outcome).toEqual({ threw: expect.stringContaining("durable-raft") as unknown });
-});
-
-const plainClass = `import { DurableObject } from "cloudflare:workers";
-  class Plain extends DurableObject {
-    add() { const count = (this.ctx.storage.kv.get("count") ?? 0) + 1; this.ctx.storage.kv.put("count", count); return count; }
-    counter() { return () => this.add(); }
-    page() { return new Response("home"); }
-    fail() { throw new DOMException("stop", "AbortError"); }
-  }`;
-const present = `import * as present from ${JSON.stringify(join(projectPath, "src/index.ts"))};`;
-
-/** @param result an expression with `env` and the request's `input` */
-function writeWorker(name: string, classes: string, result: string): string {
-  const handler = `export default { async fetch(request, env) { const input = await request.json(); return Response.json(await ${result}); } };`;
-  writeFileSync(join(folder, name), [plainClass, classes, handler].join("\n"));
-  return join(folder, name);
-}
-
-test("a class that is wrapped under its old name warns of each plain object with data, and leaves that data", async () => {
-  const [objects, state] = [{ ROOM: "Room" }, join(folder, "state")];
-  const plain = writeWorker("plain.js", "export class Room extends Plain {}", "env.ROOM.getByName(input).add()");
-  const entry = writeWorker(
-    "wrapped.js",
-    `${present} export class Room extends present.replicate(Plain) {}`,
-    "present.replicas(env.ROOM).getByName(input, { timeoutMs: 40000 }).add()",
-  );
-  const names = ["lobby", "/pricing"];
-  const addInPlain = async (): Promise<unknown> => {
-    const { post, stop } = await start({ entry: plain, objects }, state);
-    try {
-      return await Promise.all(names.map(post));
-    } finally {
-      await stop();
-    }
-  };
-  await addInPlain();
-  const { post, lines, stop } = await start({ entry, objects }, state);
-  try {
-    for (const name of ["unused", ...names, ...names]) await post(name);
-    const warned = (): unknown[] =>
-      lines
-        .filter((line) => line.includes("movable"))
-        .map((line) => /"plain_data_left","class":"Room","name":"(.*?)"/.exec(line)?.[1] ?? line)
-        .toSorted();
-    await expect.poll(warned, patience).toEqual(names.toSorted());
-  } finally {
-    await stop();
-  }
-  expect(await addInPlain()).toEqual([2, 2]);
 });

@@ -3,7 +3,6 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
-import { patience } from "../patience.ts";
 import { steady } from "../../support/steady-timing.ts";
 import type { stories } from "./twins/stories.ts";
 
@@ -26,16 +25,16 @@ const objects = Object.fromEntries(
 
 async function start(more: object) {
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const [variables, lines] = [{ RAFT_PROFILE: "laptop", RAFT_CHECK_METHODS: true, ...more }, [] as string[]];
+  const variables = { RAFT_PROFILE: "laptop", ...more };
   const worker = { name: "twins", entry: "test/e2e/wrapped/twins/worker.ts", compatibilityDate, compatibilityFlags };
-  const miniflare = await startWorkers([{ ...worker, objects, variables }], { onLog: (line) => lines.push(line) });
+  const miniflare = await startWorkers([{ ...worker, objects, variables }]);
   const url = await miniflare.unsafeGetDirectURL("twins");
   const tell = async (story: keyof typeof stories, kind = "replicated"): Promise<unknown> =>
     await (await fetch(new URL(`/${kind}/${story}`, url))).json();
-  return { tell, lines, stop: () => miniflare.dispose() };
+  return { tell, stop: () => miniflare.dispose() };
 }
 
-const { tell, lines, stop } = await start(steady);
+const { tell, stop } = await start(steady);
 afterAll(stop);
 
 const naming = (text: string): unknown => expect.stringContaining(text);
@@ -71,40 +70,24 @@ test.each([
 test.each([
   ["a refusal that the method catches", "caught", noFetch],
   ["a refusal in the imported waitUntil", "background", noFetch],
+  ["a write that waits for a binding", "late", naming("Make the call without await or then()")],
   ["a getter", "getter", naming("can't read the property title")],
   ["a constructor that throws", "unstarted", naming("ctx.getWebSockets can't be used")],
 ] as const)("the call names its cause: %s", async (_, story, error) => expect(await tell(story)).toEqual(error));
 
-test.each([
-  ["alarm", "alarm", noFetch],
-  ["late", "", naming("only be used during a replicated call")],
-] as const)(
-  "a refusal without a caller is in the status, and fails the next call: %s",
-  async (story, method, reason) => {
-    expect(await tell(story)).toMatchObject([{ method, reason }, reason, false]);
-  },
-);
+test("a refusal without a caller is in the status, and fails no other call", async () => {
+  expect(await tell("alarm")).toMatchObject([{ method: "alarm", reason: noFetch }, false, false]);
+});
 
-test("an error undoes the writes before it, and the log says so", async () => {
+test("an error undoes the writes before it", async () => {
   expect([await tell("thrown", "plain"), await tell("thrown")]).toEqual([
     ["Error: busy", ["failure"]],
     ["Error: busy", []],
   ]);
-  await expect
-    .poll(() => lines, patience)
-    .toContainEqual(expect.stringMatching(/"writes_undone","group":"thrown".*"tag"/));
 });
 
 test("the sockets of onRequest close with their instance", async () => {
   expect(await tell("closed")).toEqual(["Error: busy", 1012]);
-});
-
-test("in a deployment such refusals are only in the status", async () => {
-  const deployed = await start({ ...steady, RAFT_STRICT: false });
-  onTestFinished(deployed.stop);
-  expect(await deployed.tell("caught")).toMatchObject([false, { method: "rate", reason: noFetch }]);
-  expect(await deployed.tell("background")).toMatchObject([null, { method: "sendInBackground", reason: noFetch }]);
-  expect(await deployed.tell("alarm")).toMatchObject([{ method: "alarm" }, false, false]);
 });
 
 test("a class with onCreate can await the outside in its constructor for longer than an election", async () => {

@@ -29,7 +29,6 @@ beforeAll(async () => {
       // A node that was cut off needs a snapshot.
       variables: {
         ...steady,
-        RAFT_STRICT: false,
         RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       },
       compatibilityDate: readDeployment().compatibilityDate,

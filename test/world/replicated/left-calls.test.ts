@@ -26,10 +26,9 @@ test.each([
         const at = 2 * outcomes.length;
         this.after({ object: "RAFT_NODE", name: `cart${at}`, call: "add" });
         const other = replicas(this.env.RAFT_NODE, this.env).get(`cart${at + 1}`, { timeoutMs: 10_000 });
-        void other
-          .add()
-          .catch(String)
-          .then((error) => outcomes.push(error ?? "made"));
+        // A method can't wait for this call, so the test observes it past the promise's own `then`.
+        const note = (error: unknown) => outcomes.push(error ?? "made");
+        void Promise.prototype.then.call(other.add(), note, note);
       }
     }
     const members = Array.from({ length }, (__, at) => ({

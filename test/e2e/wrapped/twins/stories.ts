@@ -174,12 +174,7 @@ export const stories = {
       .sendLater()
       .then(() => unseen(stage)),
   ),
-  late: story("courier", (stage) =>
-    stage
-      .get()
-      .writeAfterAnswer(stage.recorder)
-      .then(() => unseen(stage)),
-  ),
+  late: story("courier", ({ get, recorder }) => get().writeAfterAnswer(recorder)),
   requests: story("site", async ({ get }) => {
     const ask = (path: string, init?: RequestInit) =>
       get()
