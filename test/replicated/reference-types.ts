@@ -49,8 +49,10 @@ class Room extends replicate(PlainRoom) {}
 export async function asInTheManual(rooms: DurableObjectNamespace<Room>): Promise<string> {
   using session = await replicas(rooms).getByName("a").open();
   expectTypeOf(await session.isAdmin()).toBeBoolean();
+  /* oxlint-disable typescript/no-misused-promises, typescript/strict-boolean-expressions */
   // @ts-expect-error A promise is always true.
   if (session.isAdmin()) return "secret";
+  /* oxlint-enable typescript/no-misused-promises, typescript/strict-boolean-expressions */
   return "refused";
 }
 
@@ -76,6 +78,7 @@ export async function data(room: Replica<PlainRoom>): Promise<void> {
 
 declare class Box<Value> extends Replicated {
   take(): Value;
+  put(value: Value): void;
 }
 
 export async function generic<Value>(box: Replica<Box<Value>>): Promise<Value> {

@@ -19,17 +19,19 @@ type Data = Copied | readonly Data[] | { readonly [name: string]: Data };
  * Each method of a stub returns a promise, so that `if (session.isAdmin())` does not compile. Unlike the platform's
  * type, this one leaves data as its class declares it, also if that has `unknown` or recursive parts.
  */
-export type Stubbed<Value> = Value extends Copied | { readonly [Rpc.__RPC_STUB_BRAND]: unknown }
+export type Stubbed<Value> = unknown extends Value
   ? Value
-  : Value extends Rpc.Stubable
-    ? Rpc.Stub<Value>
-    : Value extends Data
-      ? Value
-      : Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | readonly unknown[]
-        ? StubbedItems<Value>
-        : keyof Value extends never
-          ? Value
-          : { [Name in keyof Value]: Name extends symbol ? Value[Name] : Stubbed<Value[Name]> };
+  : Value extends Copied | { readonly [Rpc.__RPC_STUB_BRAND]: unknown }
+    ? Value
+    : Value extends Rpc.Stubable
+      ? Rpc.Stub<Value>
+      : Value extends Data
+        ? Value
+        : Value extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | readonly unknown[]
+          ? StubbedItems<Value>
+          : keyof Value extends never
+            ? Value
+            : { [Name in keyof Value]: Name extends symbol ? Value[Name] : Stubbed<Value[Name]> };
 
 type StubbedItems<Items> =
   Items extends Map<infer Key, infer Item>

@@ -10,7 +10,7 @@ import { isHalfRestored } from "../base/marks.ts";
 import { backupStatusMethod, type ReplicatedClass } from "../base/replicated-class.ts";
 import { findEntry, indexMethod } from "../calls/id-index.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
-import { type ChangeNotices } from "../transfer/change-notices.ts";
+import type { ChangeNotices } from "../transfer/change-notices.ts";
 import { cutMethod, type CutRequest, type ExportCut } from "../transfer/export-cut.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
 import { halfRestored } from "../transfer/table-import.ts";

@@ -9,7 +9,7 @@ import type { RoomsEnv } from "../fleet/rooms-world.ts";
 import { play } from "../world.ts";
 
 interface RoomStub extends Pick<PlainRoom, "sayEach" | "content"> {
-  pen(): Promise<Pen>;
+  pen(): Promise<Rpc.Stub<Pen>>;
 }
 
 const stubOf = (env: RoomsEnv, { id }: Room): RoomStub => replicas(env.SAFE_ROOM, env).movingFrom(env.OLD_ROOM).get(id);

@@ -34,7 +34,13 @@ const positions: Record<string, (self: Loose, value: unknown) => unknown> = {
   put: ({ ctx }, value) => ctx.storage.put("a", value),
   putAll: ({ ctx }, value) => ctx.storage.put({ a: value }),
   kvPut: ({ ctx }, value) => ctx.storage.kv.put("a", value),
-  putInInstance: ({ ctx }, value) => ctx.storage.kv.put("a", Object.assign(new (class Holder {})(), { value })),
+  putInInstance: ({ ctx }, value) =>
+    ctx.storage.kv.put(
+      "a",
+      new (class Holder {
+        readonly value = value;
+      })(),
+    ),
   argument: (self, value) => {
     const call = self.other().take(value);
     return self instanceof Replicated ? undefined : call;
@@ -139,7 +145,7 @@ export class Quiet extends Replicated {
   }
 
   noted(): unknown {
-    return this.sql.exec("SELECT name FROM names").raw().toArray().flat();
+    return [...this.sql.exec("SELECT name FROM names").raw()].flat();
   }
 
   protected override onRequest(): Response {
