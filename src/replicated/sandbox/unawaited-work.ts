@@ -93,8 +93,9 @@ export class UnawaitedWork {
 
   /** Without an async context, a rejection of another object can't be told from one of this run, and counts too. */
   private readonly noteRejection = (event: Event): void => {
-    const { type, promise, reason } = event as PromiseRejectionEvent;
+    const { type, promise } = event as PromiseRejectionEvent;
     if (type === "rejectionhandled") this.rejections?.delete(promise);
-    else if (asyncHooks === undefined || this.isOwnCode()) this.rejections?.set(promise, reason);
+    else if (asyncHooks === undefined || this.isOwnCode())
+      this.rejections?.set(promise, (event as PromiseRejectionEvent).reason);
   };
 }

@@ -60,8 +60,9 @@ test.each(["own", "wrapped"])("a new object starts only if its plain object has 
     const miniflare = await startWorkers([worker], { statePath: join(folder, "state") });
     try {
       const [url, results] = [await miniflare.unsafeGetDirectURL("app"), [] as unknown[]];
-      for (const call of calls)
+      for (const call of calls) {
         results.push(await (await fetch(url, { method: "POST", body: JSON.stringify(call) })).json());
+      }
       return results;
     } finally {
       await miniflare.dispose();

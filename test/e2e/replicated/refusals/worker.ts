@@ -139,6 +139,7 @@ export class PreparedReminders extends Reminders {
   }
 }
 
+// oxlint-disable-next-line import/no-default-export -- The runtime needs it.
 export default {
   async fetch(request: Request, env: Record<string, DurableObjectNamespace<Subject>>): Promise<Response> {
     const [binding, name, method, ...args] = await request.json<[string, string, "count", ...[]]>();
