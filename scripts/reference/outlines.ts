@@ -224,7 +224,8 @@ export const outlines: readonly Outline[] = [
         sections: {
           "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
           "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
-          "Administer and move objects": "ObjectAdmin movable Moving moveTables guardMove hasMoved movedTo",
+          "Administer and move objects":
+            "ObjectAdmin ObjectRestoreChoice movable Moving moveTables guardMove hasMoved movedTo",
         },
       },
     ],

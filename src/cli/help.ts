@@ -109,7 +109,8 @@ without a scheme means https://, except on this machine.`,
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
   objects: `
 The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS. list wakes no object.
-restore first saves the data that it replaces, and only --backup selects that copy.
+restore first saves the data that it replaces, and only --backup selects that copy. It migrates a
+backup of an earlier version. Several names or --all need --time, and --all skips deleted objects.
 If a restore is interrupted, run it again. A time without an offset is local.
 show exits with 4 if the object is unavailable.`,
   members: `

@@ -15,15 +15,14 @@ import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
-import { createUnlisted } from "../cluster/system/groups/unlisted.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
-import { clientOf, withName } from "../replicated/calls/object-calls.ts";
+import { withName } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { getStream } from "../cluster/streams/export-bucket.ts";
 import { haveSamePages } from "../replicated/transfer/export-format.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
 import { offerName, readBackupStatus } from "../replicated/transfer/registration.ts";
-import { restoreObject } from "../replicated/transfer/restore.ts";
+import { restoreObject, type ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { FoundObject } from "./lookup.ts";
@@ -85,6 +84,7 @@ export async function restoreBackup(
   target: Target,
   object: FoundObject,
   backup: ObjectBackup,
+  { effects }: ObjectRestoreChoice,
 ): Promise<ObjectBackup | null> {
   const [{ registry }, { name, group, state }] = [found, object];
   const backupStatus = state === "absent" ? undefined : await readBackupStatus(target).catch(ignoring("group_deleted"));
@@ -96,11 +96,10 @@ export async function restoreBackup(
     saved = await saveForUndo(found, target, object, backup);
   };
   const open = (): Promise<ReadableStream<Uint8Array>> => getStream(registry.bucket, registry.backupKey(group, backup));
-  const restore = (): Promise<void> =>
-    restoreObject(target, open, () => createUnlisted(clientOf(target), target), save);
+  const restore = (): Promise<void> => restoreObject(target, open, { effects, name, save });
   await (name === null ? restore() : withName(target, name, restore)).catch((error: unknown) => {
     if (error instanceof ApiError) throw error;
-    throw new ApiError("invalid_body", `The restore failed: ${thrownText(error)}`, { ambiguous: true });
+    throw new ApiError("invalid_body", `The restore was refused: ${thrownText(error)}`, { isConclusive: true });
   });
   if (name !== null && plainGroupOf(name) === null) offerName(target, name);
   if (backup.registry !== registry.id) await inherit(found, target, object, backup);

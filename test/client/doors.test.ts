@@ -102,7 +102,7 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
   ["start end cursor after delimiter from events revision limit pageSize maxEntries", [undefined, null, ""]],
   ["prefix", [""]],
   // The default is the careful choice, or the usual one.
-  ["existing epoch cost overlap format part source_revision lease_ttl time name", [undefined, null]],
+  ["existing effects epoch cost overlap format part source_revision lease_ttl time name", [undefined, null]],
   // Programs pass an optional TTL on. Null is the `lease` of an entry without one, and the revision of a missing key.
   ["ttlMs expiresAt", [undefined, null]],
   ["lease ifRevision", [null]],

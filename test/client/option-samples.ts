@@ -196,7 +196,7 @@ const ofAdmin: Table<RaftAdmin> = {
   listObjects: [["ROOM"], { ...call, prefix: "a", after: "a", limit: 1 }],
   getObject: [["ROOM", "a"], call],
   backUpObject: [["ROOM", "a"], call],
-  restoreObject: [["ROOM", "a"], { ...call, backup: "b", time }],
+  restoreObject: [["ROOM", "a"], { ...call, backup: "b", time, effects: "send" }],
   request: [["leases"], { ...call, method: "GET", query: {}, headers: {}, body: undefined }],
 };
 

@@ -150,17 +150,22 @@ export const objectsDescription: ResourceDescription = {
     "POST /v1/objects/{class}/restore": {
       id: "restoreObject",
       summary: "Backs up an object, and then replaces its data with that of an earlier backup.",
-      description: "To undo the restore, pass the id of the response's `saved` as `backup`.",
+      description:
+        "A backup of an earlier version is migrated. A refused restore changes nothing. To undo the restore, pass the id of the response's `saved` as `backup`.",
       query: {
         ...query,
         backup: textThat("The id of a backup. Default: the newest that no restore has made."),
         time: textThat("Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970."),
+        effects: described(
+          oneOf("send", "drop"),
+          "What becomes of the effects that were pending in the backup. Without it, `effects_pending` lists them.",
+        ),
       },
       answers: ok(
         "Both backups.",
         objectOf({ class: text, ...address, restored: "ObjectBackup", saved: nullable("ObjectBackup"), unrestored }),
       ),
-      errors: [...errors, "store_full"],
+      errors: [...errors, "store_full", "effects_pending"],
     },
   },
 };

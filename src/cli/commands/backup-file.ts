@@ -48,6 +48,7 @@ export interface RestoreFlags {
   readonly former?: boolean;
   readonly yes?: boolean;
   readonly keepExisting?: boolean;
+  readonly effects?: "send" | "drop";
   readonly leaseTtl?: number;
   readonly skipLarge?: boolean;
   readonly acceptLoss?: boolean;

@@ -7,14 +7,16 @@
  */
 
 import type { Command } from "commander";
-import type { ObjectBackup, ObjectChoice, ObjectState } from "../../client/index.ts";
+import type { ObjectBackup, ObjectChoice, ObjectRestoreResult, ObjectState } from "../../client/index.ts";
 import { timeIn } from "../../support/typed-time.ts";
-import { type Context, contextOf, parseCount } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { type Context, contextOf, parseCount, untilInterrupted } from "../context.ts";
+import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
-import { formatBytes, formatCount } from "../../support/format.ts";
+import { formatBytes, formatCount, plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
+import { inLanes } from "./each-group.ts";
+import { effectsOption, inClass, listingEffects, restoringObjects } from "./each-object.ts";
 import { printClasses, titleOf } from "./object-classes.ts";
 
 interface ListFlags {
@@ -26,6 +28,9 @@ interface ListFlags {
 interface RestoreFlags {
   readonly backup?: string;
   readonly time?: string;
+  readonly effects?: "send" | "drop";
+  readonly all?: boolean;
+  readonly prefix?: string;
   readonly yes?: boolean;
 }
 
@@ -56,20 +61,31 @@ export function addObjectsCommand(program: Command): void {
       if (context.output.isJson) for (const one of found.classes) await context.output.json(one);
       else await printClasses(found, context.output);
     });
-  const add = (name: string, action: (target: Target, flags: RestoreFlags) => Promise<void>): Command =>
+  const add = (name: string, action: (target: Target) => Promise<void>): Command =>
     objects
       .command(name)
       .argument("<class>", classHelp)
       .argument("[object]", "its name; --group selects an object that has none")
-      .action((className: string, object: string | undefined, flags: RestoreFlags, command: Command) =>
-        action(targetOf(className, object, command), flags),
+      .action((className: string, object: string | undefined, _flags: object, command: Command) =>
+        action(targetOf(className, object, command)),
       );
   add("show", show).description("print the nodes, the size and the backups of an object");
   add("backup", backUp).description("save an object to the bucket");
-  add("restore", restore)
-    .description("replace the data of an object with a backup, by default its last one")
+  objects
+    .command("restore")
+    .description("replace the data of objects with a backup, by default the last one")
+    .argument("<class>", classHelp)
+    .argument("[objects...]", "their names; --group selects an object that has none")
+    .action((className: string, names: string[], flags: RestoreFlags, command: Command) =>
+      flags.all === true || names.length > 1
+        ? restoreSeveral(className, names, flags, command)
+        : restore(targetOf(className, names[0], command), flags),
+    )
     .option("--backup <id>", "a backup that show lists")
     .option("--time <time>", "the last backup up to this time, such as 2030-01-31T18:00:00Z")
+    .option("--all", "every object of the class")
+    .option("--prefix <text>", "with --all: only names with this prefix")
+    .addOption(effectsOption())
     .option("-y, --yes", "do not ask");
 }
 
@@ -190,13 +206,59 @@ async function restore(target: Target, flags: RestoreFlags): Promise<void> {
   const request = connection.administer((admin) =>
     admin.restoreObject(className, object, {
       ...options,
+      effects: flags.effects,
       ...(chosen === undefined ? { time } : { backup: chosen.id }),
     }),
   );
-  const result = await showElapsed("restoring", request);
+  await printRestored(await showElapsed("restoring", request).catch(listingEffects(titleOf(state), target)), output);
+}
+
+async function printRestored(result: ObjectRestoreResult, output: Context["output"]): Promise<void> {
   if (output.isJson) return await output.json(result);
-  await output.line(`${titleOf(result)} restored to ${result.restored.time}`);
-  if (result.saved !== null) await output.line(`To undo this, restore with --backup ${result.saved.id}`);
+  // Both lines are written at once, because several objects are restored at a time.
+  const undo = result.saved === null ? [] : [`To undo this, restore with --backup ${result.saved.id}`];
+  await Promise.all(
+    [`${titleOf(result)} restored to ${result.restored.time}`, ...undo].map((line) => output.line(line)),
+  );
+}
+
+/** Needs a time, because the last backup of some of the objects may have the damage already. */
+async function restoreSeveral(
+  className: string,
+  names: string[],
+  flags: RestoreFlags,
+  command: Command,
+): Promise<void> {
+  if (flags.time === undefined) {
+    throw new CliError("Several objects need --time, such as the time before the damage.", exitCode.usage);
+  }
+  const [context, time, { prefix, effects }] = [contextOf(command), parseTime(flags.time), flags];
+  const { connection, output } = context;
+  // A wrong name, or an object without such a backup, fails the command before any object is restored.
+  const chosen: ObjectState[] = [];
+  await inLanes(
+    [...new Set(names)],
+    async (name) => {
+      const state = await readState(targetOf(className, name, command)).catch((error: unknown) => {
+        throw new CliError(`${visible(JSON.stringify(name))}: ${messageOf(error)}`, exitCodeOf(error));
+      });
+      chooseBackup(state, undefined, time);
+      chosen.push(state);
+    },
+    className,
+  );
+  const those = prefix === undefined ? "" : ` whose names begin with ${JSON.stringify(prefix)}`;
+  const which =
+    flags.all === true ? `all objects of ${className}${those}` : `${plural(chosen.length, "object")} of ${className}`;
+  const question = `This replaces the data of ${which} at ${connection.settings.url} with their last backups up to ${time}.`;
+  await confirm(visible(question), flags.yes);
+  const options = { timeoutMs: command.optsWithGlobals<{ timeout?: number }>().timeout, signal: untilInterrupted() };
+  const operation = restoringObjects({ time, ...(effects && { effects }) }, (result) => printRestored(result, output));
+  const selection = flags.all === true ? { prefix } : { chosen };
+  const { failed, mayHaveChanged } = await inClass({ ...context, className, options }, operation, selection);
+  if (failed === 0) return;
+  const code = mayHaveChanged ? exitCode.ambiguous : exitCode.refused;
+  throw new CliError(`The restore has failed for ${plural(failed, "object")}.`, code, "Repeat it with their names.");
 }
 
 /**

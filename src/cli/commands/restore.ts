@@ -29,7 +29,7 @@ import { plural } from "../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
-import { inGroupsAndObjects, restoringObjects } from "./each-object.ts";
+import { effectsOption, inGroupsAndObjects, restoringObjects } from "./each-object.ts";
 import {
   addPartitionsFlag,
   isInUse,
@@ -103,6 +103,7 @@ export function addRestoreCommand(program: Command): void {
     .option("--abandon", "give up the unfinished restores into the group, and keep its keys as they are")
     .option("--tenant <name>", "with --only: use this tenant's partition of the source and of the target", parseName)
     .option("--into-tenant <name>", "with --tenant: the tenant that the keys belong to in the target", parseName)
+    .addOption(effectsOption())
     .option("--all-groups", "restore every group into itself, and then the objects of the planned classes");
   addPartitionsFlag(restore).action(async (path: string | undefined, flags: RestoreFlags) => {
     if (flags.abandon === true) return await abandon(restore, flags);

@@ -95,6 +95,8 @@ const statusOf = {
   newer_survivor: 409,
   /** No node has failed at this entry, or a node has applied it. */
   not_skippable: 409,
+  /** The backup has effects that were pending. Its restore needs the choice to send or to drop them. */
+  effects_pending: 409,
   overloaded: 429,
   /** The storage of a node is nearly full. Only writes that enlarge the store are refused. */
   store_full: 507,

@@ -8,8 +8,15 @@
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ObjectBackup, ObjectChoice, ObjectIdentity, ObjectState } from "../../client/index.ts";
-import { formatAge, formatBytes, formatTime } from "../../support/format.ts";
+import {
+  type ObjectBackup,
+  type ObjectChoice,
+  type ObjectIdentity,
+  type ObjectRestoreOptions,
+  type ObjectState,
+  RaftError,
+} from "../../client/index.ts";
+import { formatAge, formatBytes, formatTime, plural } from "../../support/format.ts";
 import { Findings } from "../cluster/findings.tsx";
 import { headlineOf } from "../cluster/status.ts";
 import { Nodes } from "../cluster/view.tsx";
@@ -114,9 +121,9 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
       setOutcome({ problem: error });
     }
   };
-  const restore = async ({ id, time }: ObjectBackup): Promise<void> => {
+  const restore = async ({ id, time }: ObjectBackup, effects: EffectChoice): Promise<void> => {
     setOutcome({});
-    const { saved } = await admin.restoreObject(state.class, object, { backup: id }).finally(reload);
+    const { saved } = await admin.restoreObject(state.class, object, { backup: id, effects }).finally(reload);
     const undo = saved === null ? "" : ` To undo this, restore the backup of ${formatTime(saved.time)}.`;
     setOutcome({ done: `Restored to ${formatTime(time)}.${undo}` });
   };
@@ -160,21 +167,67 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
         />
       )}
       {chosen !== null && (
-        <Dialog
-          title={`Restore ${labelOf(state)}?`}
-          action="Replace its data"
-          kind="danger"
-          perform={() => restore(chosen)}
-          close={() => setChosen(null)}
-        >
-          <p>
-            This replaces all data of the object with the backup of {formatTime(chosen.time)}
-            {originOf(chosen)}. Its present data is backed up first. Writes, and all calls to a large object, fail until
-            the restore is complete, so keep this page open.
-          </p>
-        </Dialog>
+        <RestoreDialog state={state} backup={chosen} restore={restore} close={() => setChosen(null)} />
       )}
     </section>
+  );
+}
+
+type EffectChoice = ObjectRestoreOptions["effects"];
+type PendingEffects = { readonly count: number; readonly effects: { readonly id: string; readonly target: string }[] };
+
+interface DialogOptions {
+  readonly state: ObjectState;
+  readonly backup: ObjectBackup;
+  readonly restore: (backup: ObjectBackup, effects: EffectChoice) => Promise<void>;
+  readonly close: () => void;
+}
+
+/** Only the refusal of a first attempt shows that a backup has pending effects. */
+function RestoreDialog({ state, backup, restore, close }: DialogOptions): VNode {
+  const [pending, setPending] = useState<PendingEffects>();
+  const [choice, setChoice] = useState<EffectChoice>();
+  const perform = (): Promise<void> =>
+    restore(backup, choice).catch((error: unknown) => {
+      if (!(error instanceof RaftError) || error.code !== "effects_pending") throw error;
+      setPending(error.facts as PendingEffects);
+      throw new Error("Nothing has changed yet. Choose whether to send the pending effects.");
+    });
+  return (
+    <Dialog
+      title={`Restore ${labelOf(state)}?`}
+      action="Replace its data"
+      kind="danger"
+      perform={perform}
+      close={close}
+    >
+      <p>
+        This replaces all data of the object with the backup of {formatTime(backup.time)}
+        {originOf(backup)}. Its present data is backed up first. Writes, and all calls to a large object, fail until the
+        restore is complete, so keep this page open.
+      </p>
+      {pending !== undefined && (
+        <>
+          <p>The backup has {plural(pending.count, "pending effect")}, which may have been sent since.</p>
+          <Table
+            columns={["Target", "Idempotency key"]}
+            rows={pending.effects.map(({ id, target }) => ({ key: id, cells: [target, id] }))}
+          />
+          <label>
+            Pending effects
+            <select
+              required
+              value={choice ?? ""}
+              onChange={(event) => setChoice((event.currentTarget.value || undefined) as EffectChoice)}
+            >
+              <option value="">Choose…</option>
+              <option value="send">Send them</option>
+              <option value="drop">Drop them</option>
+            </select>
+          </label>
+        </>
+      )}
+    </Dialog>
   );
 }
 

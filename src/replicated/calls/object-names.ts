@@ -26,6 +26,18 @@ export function plainGroupOf(name: string): string | null {
   return isIdentifier(name) && !hashed.test(name) ? ownText(name) : null;
 }
 
+/** No name of an object has such a hash. */
+const rehearsalPrefix = prefix + "f".repeat(24);
+
+/** Returns the temporary group in which the restores of this group are tried first. */
+export async function rehearsalGroupOf(group: string): Promise<string> {
+  return rehearsalPrefix + encodeHex((await sha256(group)).subarray(0, 16));
+}
+
+export function isRehearsalGroup(group: string): boolean {
+  return group.startsWith(rehearsalPrefix);
+}
+
 export async function groupOf(name: string): Promise<string> {
   // JSON keeps texts apart that UTF-8 would not.
   return plainGroupOf(name) ?? prefix + encodeHex((await sha256(JSON.stringify(name))).subarray(0, 28));

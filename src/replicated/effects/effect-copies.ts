@@ -2,10 +2,9 @@
  * Lets the effects of a closed object travel in its backup.
  *
  * An effect is a request or a message that a method has asked for with `this.after()`, and that waits in a table until
- * it has happened. Exports leave effects out, because a running object makes them itself. But an object that
- * `RAFT_MAINTENANCE` has closed may never open again, as when its backup moves to another deployment. So it copies each
- * effect into a due row of its schedules, which exports do carry. The object that opens with those rows turns them into
- * effects again.
+ * it has happened. A restore asks whether to send the effects of an export, because a running object may have sent them
+ * since. An object that `RAFT_MAINTENANCE` has closed sends none, so its effects need no such choice. It copies each
+ * into a due row of its schedules. The object that opens with those rows turns them into effects again.
  *
  * A later restore of that backup brings the rows once more, and the effects must not happen twice. So each copy names
  * its "origin", a random number for the object that has made it. An object stores a mark for each origin with the last
@@ -68,6 +67,11 @@ export function noteEffect(sql: Sql, { origin, number }: Pick<EffectCopy, "origi
   if (number <= (readMark(sql, lastMark(origin)) ?? 0)) return false;
   writeMark(sql, lastMark(origin), number);
   return true;
+}
+
+/** Returns the id of the effect if this is the method of a copy. */
+export function copiedEffectId(method: string): string | undefined {
+  return method.startsWith(prefix) ? (JSON.parse(method.slice(prefix.length)) as string[])[1] : undefined;
 }
 
 export function firstEffectCopy(sql: Sql): EffectCopy | null {

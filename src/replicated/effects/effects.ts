@@ -34,6 +34,15 @@ export interface DueEffect {
   readonly tries: number;
 }
 
+/** An effect as an export has it. */
+export interface CarriedEffect extends Pick<DueEffect, "target" | "id" | "endsMs"> {
+  readonly method: string | null;
+  readonly effect: Uint8Array;
+}
+
+/** What a restore does with the effects that were pending at the time of its export. */
+export type EffectChoice = "send" | "drop";
+
 /** What came of one try. */
 export interface Attempt extends Pick<DueEffect, "target" | "number" | "id"> {
   /** `failed` may work later, and `impossible` can't. Both have a text with the reason. */
@@ -239,6 +248,26 @@ export class Effects implements Part, EffectQueue {
     copyEffects(this.sql, clock);
   }
 
+  /**
+   * Takes the effects of an export. One that is still pending here is not added twice, and `drop` deletes it. The others
+   * get a new deadline if theirs is near or has passed.
+   */
+  restore(effects: readonly CarriedEffect[], choice: EffectChoice, command: CommandContext): void {
+    for (const [target, carried] of Map.groupBy(effects, (one) => one.target)) {
+      const select = "SELECT id, number FROM replicated_effects WHERE target = ?";
+      const rows = this.sql.exec<{ id: string; number: number }>(select, target).toArray();
+      const pending = new Map(rows.map(({ id, number }) => [id, number]));
+      for (const { id, endsMs, method, effect } of carried) {
+        const number = pending.get(id);
+        if (choice === "drop" && number !== undefined) this.remove(target, number);
+        if (choice === "drop" || number !== undefined) continue;
+        this.count(target, command);
+        const deadlineMs = Math.max(endsMs, Math.ceil(command.timeMs) + defaultWithinMs);
+        this.sql.exec(insertion, target, command.nextNumber(), id, deadlineMs, method, effect);
+      }
+    }
+  }
+
   /** Deletes the copies from `hold`, and adds the effects that this object has never had. Returns false if copies remain. */
   private takeCopies(command: CommandContext): boolean {
     for (let copy = firstEffectCopy(this.sql); copy !== null; copy = firstEffectCopy(this.sql)) {
@@ -296,8 +325,8 @@ export class Effects implements Part, EffectQueue {
     this.end(first, { id: first.id, ok: false, error, givenUp: true }, command);
   }
 
-  /** Deletes the effect, so that its method runs once, and begins with the next one. */
-  private end({ target, number, id }: DueEffect, result: EffectResult, command: CommandContext): void {
+  /** Returns the method that awaits the effect's result. */
+  private remove(target: string, number: number): string | null {
     const { sql } = this;
     const [row] = sql
       .exec<{ method: string | null }>(
@@ -308,8 +337,13 @@ export class Effects implements Part, EffectQueue {
       .toArray();
     sql.exec("UPDATE replicated_targets SET effects = effects - 1 WHERE target = ?", target);
     sql.exec("DELETE FROM replicated_targets WHERE target = ? AND effects = 0", target);
+    return row?.method ?? null;
+  }
+
+  /** Deletes the effect, so that its method runs once, and begins with the next one. */
+  private end({ target, number, id }: DueEffect, result: EffectResult, command: CommandContext): void {
+    const method = this.remove(target, number);
     this.begin(target, 1, command);
-    const method = row?.method ?? null;
     if (method === null) {
       if (!result.ok) this.givenUp(id, result.error.message);
       return;

@@ -12,13 +12,14 @@ import { findEntry, indexMethod } from "../calls/id-index.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
 import type { ChangeNotices } from "../transfer/change-notices.ts";
 import { cutMethod, type CutRequest, type ExportCut } from "../transfer/export-cut.ts";
+import { outlineOf, tablesMethod } from "../transfer/redefinition.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
 import { halfRestored } from "../transfer/table-import.ts";
 import type { PartTables } from "./part-tables.ts";
 
 interface LibraryHost {
   readonly sql: Sql;
-  readonly object: Pick<ReplicatedClass, "isWrapped">;
+  readonly object: ReplicatedClass;
   readonly partTables: PartTables;
   readonly notices: ChangeNotices;
   readonly exportCut: ExportCut;
@@ -36,6 +37,8 @@ export function libraryRead(host: LibraryHost, { method, args }: Call): Uint8Arr
       return returned(findEntry(sql, String(args[0]), isWrapped === true));
     case backupStatusMethod:
       return returned(host.notices.backupStatus());
+    case tablesMethod:
+      return returned(outlineOf(sql, host.object));
     case cutMethod:
       return encodeResult(host.exportCut.answer(args[0] as CutRequest, isWrapped), method);
     case exportMethod:

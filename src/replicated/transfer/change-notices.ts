@@ -51,7 +51,7 @@ const verifyEveryMs = 600_000;
 const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
 /** Changes of these tables are in no export. */
 const unexported =
-  /^(?:INSERT (?:OR \w+ )?INTO|REPLACE INTO|UPDATE|DELETE FROM) replicated_(?:attendance|calls|effects|messages|presence|state|targets)\b/;
+  /^(?:INSERT (?:OR \w+ )?INTO|REPLACE INTO|UPDATE|DELETE FROM) replicated_(?:attendance|calls|messages|presence|state|targets)\b/;
 
 /**
  * Whether this change makes the last backup outdated. The marks of this file and `wakeMark` do not, but all others do,

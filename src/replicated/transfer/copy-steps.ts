@@ -27,7 +27,7 @@ export function countStep(sql: Sql, copy: number, step: number): void {
 }
 
 /**
- * Stores a count of 0 while a restore only checks its rows. The checks already store the number of their copy, and
+ * Stores a count of 0 while a restore only checks its rows. The parts of a large page store the number of their copy, and
  * without a count `hasReceived` would take that for a move by 0.2.0.
  */
 export function countNoSteps(sql: Sql, copy: number): void {

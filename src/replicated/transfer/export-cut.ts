@@ -11,7 +11,7 @@ import { countingTables, hasTable, readSequences } from "../../sql/definitions.t
 import { sliceBytes } from "../../sql/key-ranges.ts";
 import { creatingNotes, exportPrefix } from "../../sql/own-names.ts";
 import { TableCut } from "../../sql/table-cut.ts";
-import { dropAll, quoted, readSchema, readShape } from "../../sql/table-shape.ts";
+import { dropAll, quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { CallResult } from "../codec/call-codec.ts";
 import { isHalfRestored } from "../base/marks.ts";
@@ -21,7 +21,7 @@ import { identityIn } from "../calls/ids.ts";
 import { exportedTables } from "./table-export.ts";
 import { contentOf, halfRestored } from "./table-import.ts";
 import { columnsOf, type Page, pageOf, type Row } from "./table-pages.ts";
-import { exportedSchema } from "./class-schema.ts";
+import { classSchema, exportedSchema } from "./class-schema.ts";
 
 /** The name by which an export calls `ExportCut.answer`. No class can have a method of this name. */
 export const cutMethod = "#cut";
@@ -31,7 +31,7 @@ export const cutMethod = "#cut";
  * repeated `open` changes.
  */
 export type CutRequest =
-  | { readonly kind: "open" | "close"; readonly owner: string }
+  | { readonly kind: "open" | "close"; readonly owner: string; readonly withEffects?: boolean }
   | { readonly kind: "read"; readonly id: string; readonly rest: Page };
 
 /** The next pages of a table. */
@@ -44,6 +44,7 @@ export interface CutPages {
 export interface OpenedCut {
   readonly id: string;
   readonly version: number;
+  readonly schema?: readonly SchemaEntry[];
   readonly tables: readonly CutPages[];
 }
 
@@ -84,7 +85,7 @@ export class ExportCut {
     try {
       const value = this.runner.attempt(() => {
         if (request.kind === "read") return this.read(request.id, request.rest);
-        if (request.kind === "open") return this.open(request.owner, withSchema);
+        if (request.kind === "open") return this.open(request.owner, withSchema, request.withEffects);
         if (this.state()?.owner === request.owner) this.drop();
         return null;
       });
@@ -104,13 +105,13 @@ export class ExportCut {
     if (Date.now() >= this.nextCheckMs) this.drop();
   }
 
-  private open(owner: string, withSchema: boolean): OpenedCut {
+  private open(owner: string, withSchema: boolean, withEffects?: boolean): OpenedCut {
     const { sql } = this;
     if (hasTable(sql, "replicated_imports") && isHalfRestored(sql)) throw halfRestored();
     const budget = { ...answerBudget };
     const identity = identityIn(sql);
     const sequences = readSequences(sql, countingTables(readSchema(sql)));
-    const tables = exportedTables(sql).map((shape): CutPages => {
+    const tables = exportedTables(sql, withEffects).map((shape): CutPages => {
       const sequence = sequences.get(shape.name);
       const whole = {
         ...pageOf(shape, null, null, []),
@@ -125,7 +126,7 @@ export class ExportCut {
     const id = crypto.randomUUID();
     const unread = tables.flatMap(({ rest }) => rest?.table ?? []);
     if (unread.length > 0) this.store(id, owner, unread);
-    return { id, version: tableVersionIn({ sql }), tables };
+    return { id, version: tableVersionIn({ sql }), schema: classSchema(sql), tables };
   }
 
   private store(id: string, owner: string, tables: readonly string[]): void {

@@ -7,7 +7,7 @@
  * answer.
  */
 
-import { machineTables, parentsFirst } from "../../sql/definitions.ts";
+import { hasTable, machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
 import { readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -16,6 +16,7 @@ import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
 import { identityIn } from "../calls/ids.ts";
 import { nextAlarmMs } from "../effects/schedules.ts";
+import { effectsTable } from "./carried-effects.ts";
 import { classSchema, exportedSchema } from "./class-schema.ts";
 
 /** The name by which an export calls `exportRanges`. No class can have a method of this name. */
@@ -35,6 +36,7 @@ export interface ExportRequest {
   /** The version of the tables that the ranges belong to. */
   readonly version: number;
   readonly withOutline?: boolean;
+  readonly withEffects?: boolean;
 }
 
 export interface ExportAnswer {
@@ -53,9 +55,10 @@ const answerBytes = 4_000_000;
  * Returns the tables of an export, with parents before the tables that refer to them. A restore empties them in reverse
  * order, because for each deleted parent SQLite may read all rows that its children still have.
  */
-export function exportedTables(sql: Sql): readonly TableShape[] {
+export function exportedTables(sql: Sql, withEffects = false): readonly TableShape[] {
   const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
-  return inRestoreOrder(parentsFirst(tables.map((table) => ({ ...readShape(sql, table), table }))));
+  const shapes = inRestoreOrder(parentsFirst(tables.map((table) => ({ ...readShape(sql, table), table }))));
+  return withEffects && hasTable(sql, effectsTable) ? [...shapes, readShape(sql, effectsTable)] : shapes;
 }
 
 export function exportRanges(sql: Sql, request: ExportRequest, withSchema = false): ExportAnswer {
@@ -63,7 +66,7 @@ export function exportRanges(sql: Sql, request: ExportRequest, withSchema = fals
   const identity = identityIn(sql);
   const asked = request.version === version ? request.ranges : [];
   const isNew = (name: string): boolean => request.isAll && !asked.some(({ bounds }) => bounds.table === name);
-  const shapes = new Map(exportedTables(sql).map((shape) => [shape.name, shape]));
+  const shapes = new Map(exportedTables(sql, request.withEffects).map((shape) => [shape.name, shape]));
   const added = [...shapes.values()].filter(({ name }) => isNew(name));
   const rest = [...asked, ...added.map((shape) => ({ bounds: pageOf(shape, null, null, []), digest: null }))];
   const read: ExportAnswer["read"][number][] = [];

@@ -19,6 +19,7 @@ import type { Sql } from "../../state-machine.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";
+import type { CarriedEffect, EffectChoice, Effects } from "../effects/effects.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import {
   isJournal,
@@ -48,7 +49,7 @@ import {
   tryingRows,
 } from "./row-checks.ts";
 import { changeHold, type HoldStep, requireRestoreHold } from "./restore-hold.ts";
-import type { Clock } from "../base/parts.ts";
+import type { Clock, CommandContext } from "../base/parts.ts";
 import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, isStorageFailure, tableVersionIn } from "../base/replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
@@ -91,7 +92,7 @@ export interface TablePage extends SourceColumns {
   readonly parts?: number;
   /** The version that the tables must have. A restore has it, and empties all tables before it sends rows. */
   readonly version?: number;
-  /** All tables of the export. The first step of a restore has them. */
+  /** All tables of the export. The first check and the first step of a restore have them. */
   readonly exported?: readonly string[];
   /** The definitions of a wrapped object. Its export has them, and so does the first step of a restore. */
   readonly schema?: readonly SchemaEntry[] | undefined;
@@ -101,7 +102,7 @@ export interface TablePage extends SourceColumns {
    */
   readonly hasSchema?: boolean;
   /** Whether to check only that the table would take these rows. */
-  readonly isCheck?: boolean;
+  readonly isCheck?: true;
   /**
    * The id that the object has brought along from its plain class. Each page of its export has it, and so does the
    * first step of a restore.
@@ -109,6 +110,8 @@ export interface TablePage extends SourceColumns {
   readonly identity?: Identity | undefined;
   /** Whether the step fails unless the object's writes have been paused ever since a `HoldStep`. */
   readonly needsHold?: true;
+  /** What becomes of the effects that the page carries (`effectsIn`). */
+  readonly effects?: EffectChoice | undefined;
   /** Whether it completes its restore. */
   readonly isLast?: boolean;
 }
@@ -138,6 +141,7 @@ export interface ImportHost {
   readonly recorder: Recorder;
   readonly capture: RowCapture;
   readonly runner: Pick<Runner, "undone">;
+  readonly parts: { readonly effects: Effects };
 }
 
 /**
@@ -162,6 +166,8 @@ export function createImports(sql: Sql): void {
 export const halfRestoredText =
   "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.";
 
+export const laterCopyText = "A later copy of these tables has begun.";
+
 export function halfRestored(): Error {
   return new Error(halfRestoredText);
 }
@@ -170,7 +176,7 @@ export function halfRestored(): Error {
  * Replaces the rows in the range of each page, unseen by the triggers and foreign keys of the class. Returns how many pages it has
  * taken. The next one can have lost some of its old rows, and has to be sent again.
  */
-export function importPages(host: ImportHost, pages: readonly ImportStep[], now: Clock): number {
+export function importPages(host: ImportHost, pages: readonly ImportStep[], now: CommandContext): number {
   const sql = host.recorder.watch(host.sql);
   const recordedBytes = host.recorder.bytes;
   let deletedBytes = 0;
@@ -188,8 +194,14 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     // Only a restore ends that state, and it would replace the moved rows.
     if ("source" in page && isHalfRestored(sql)) throw halfRestored();
     if ("needsHold" in page && !isHalfRestored(sql)) requireRestoreHold(sql, now);
-    if ("isCheck" in page && latestCopy(sql) === 0) countNoSteps(sql, page.copy);
-    requireLatest(sql, page.copy, "version" in page && page.isCheck !== true);
+    if ("isCheck" in page) {
+      // A check leaves nothing behind, because its restore may be refused.
+      const whole = withParts(sql, page);
+      host.runner.undone(() => importPage(host, whole, now, goesOn));
+      continue;
+    }
+    if ("position" in page && latestCopy(sql) === 0) countNoSteps(sql, page.copy);
+    requireLatest(sql, page.copy, "version" in page);
     if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
     if ("source" in page && (page.step ?? 0) > 0) requireHold(sql, now);
     if ("source" in page && "table" in page) markCopied(sql, page.source, page.table);
@@ -216,7 +228,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
 function importPage(
   host: ImportHost,
   page: TablePage,
-  now: Clock,
+  now: CommandContext,
   goesOn: (bytes: number) => boolean,
   freeBytes = (): number => Infinity,
 ): boolean {
@@ -232,6 +244,7 @@ function importPage(
   if (page.exported !== undefined) refuseRemainingRows(sql, capture.watch().tables, page.exported);
   if (exportedParts.includes(name)) {
     if (page.isCheck !== true) importPart(recorder.watch(sql), page, now, adoption === undefined);
+    if (page.effects !== undefined) host.parts.effects.restore(effectsIn(page), page.effects, now);
     return true;
   }
   const { tables, counting } = capture.watch();
@@ -254,7 +267,7 @@ function importPage(
         `The rows of ${name} are too large for a restore, with the names of their columns. Nothing was changed.`,
       );
     }
-    host.runner.undone(() => insert(capture, table, insertsOf(table, columns, rows, tryingRows(table))));
+    insert(capture, table, insertsOf(table, columns, rows, tryingRows(table)));
     return true;
   }
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
@@ -428,10 +441,21 @@ export function contentOf({ exact }: Pick<TablePage, "exact">): {
   return { after: first?.rows[0] ?? null, upTo: last?.rows[0] ?? null, rows: all?.rows ?? [] };
 }
 
+/** Returns the effects that a page of an export carries (`carried-effects.ts`). */
+export function effectsIn({ table, exact }: Pick<TablePage, "table" | "exact">): readonly CarriedEffect[] {
+  const { columns = [], rows = [] } = (table === "replicated_schedules" ? decodePage(exact)[3] : undefined) ?? {};
+  return rows.map((row) => {
+    const [target, id, endsMs, method, effect] = ["target", "id", "ends_ms", "method", "effect"].map(
+      (name) => row[columns.indexOf(name)],
+    );
+    return { target, id, endsMs: Number(endsMs), method, effect } as CarriedEffect;
+  });
+}
+
 /** A page that was on its way when its copy was given up must not replace a newer one. */
-function requireLatest(sql: Sql, copy: number, isRestore: boolean): void {
+export function requireLatest(sql: Sql, copy: number, isRestore: boolean): void {
   const latest = latestCopy(sql);
-  if (Math.abs(latest) > copy) throw new Error("A later copy of these tables has begun.");
+  if (Math.abs(latest) > copy) throw new Error(laterCopyText);
   const stored = isRestore || latest < 0 ? -copy : copy;
   if (stored !== latest) sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, ?)", stored);
 }

@@ -188,10 +188,12 @@ describe.each([
       world.r2.fail(/^put .*backups/);
       await world.restore("name=a");
       await world.say("2", "a");
-      let reads = 0;
-      // The third read of the backup replaces the rows.
-      world.r2.before = (call) =>
-        /^get .*backups/.test(call) && (reads += 1) === 3 && world.sleep(70_000).then(() => world.say("3", "a"));
+      let isSaved = false;
+      // The read that follows the backup of the present state replaces the rows.
+      world.r2.before = (call) => {
+        isSaved ||= /^put .*before_restore/.test(call);
+        return isSaved && /^get .*backups/.test(call) && world.sleep(70_000).then(() => world.say("3", "a"));
+      };
       expect(JSON.stringify(await world.restore("name=a"))).toContain("has stalled");
       expect(await world.lines("a")).toEqual(["1", "2", "3"]);
     }));

@@ -111,6 +111,11 @@ export interface ObjectRestoreOptions extends CallOptions {
   readonly backup?: string;
   /** Selects the last backup up to this time, in RFC 3339. */
   readonly time?: string | undefined;
+  /**
+   * Whether to send or to drop the effects that were pending in the backup. Without it, such a backup is refused with
+   * `effects_pending`, whose `facts` have their `count`, and the first 100 as `effects`.
+   */
+  readonly effects?: "send" | "drop" | undefined;
 }
 
 export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "unrestored"> {
