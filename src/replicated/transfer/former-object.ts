@@ -15,7 +15,7 @@ import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { isIndexGroup } from "../calls/id-index.ts";
 import { isUnique } from "../calls/ids.ts";
-import { plainGroupOf } from "../calls/object-names.ts";
+import { isRehearsalGroup, plainGroupOf } from "../calls/object-names.ts";
 import { classSchema } from "./class-schema.ts";
 import { hasValues } from "./plain-values.ts";
 import { hasRows } from "./residence.ts";
@@ -31,7 +31,7 @@ const remedy =
   "and call it through movingFrom(). See docs/replicate/move.md of durable-raft.";
 
 export function formerObjectOf(group: string, namespace: DurableObjectNamespace): ReplicatedClass["former"] {
-  if (isIndexGroup(group) || isUnique(group)) return undefined;
+  if (isIndexGroup(group) || isRehearsalGroup(group) || isUnique(group)) return undefined;
   const requireEmpty = async (name: string): Promise<void> => {
     if (nodeName.test(name) || !(await visit(namespace, name))) return;
     throw new Error(`This replicated object would start empty, but the plain object of its name has data. ${remedy}`);

@@ -14,6 +14,7 @@ import type { BackupStatus } from "../base/replicated-class.ts";
 import { nameMethod } from "../calls/ids.ts";
 import type { Command } from "../codec/call-codec.ts";
 import { sourcesIn } from "./move-marks.ts";
+import { tablesMethod } from "./redefinition.ts";
 import { residenceMethod } from "./residence.ts";
 import { importMethod } from "./table-import.ts";
 
@@ -46,5 +47,5 @@ export function bringsObject(sql: Sql, command: Command, changesData: () => bool
 export function isUse(command: Command | undefined): boolean {
   if (command?.kind !== "call") return command?.kind === "part" && command.part !== partNumbers.notices;
   const { mustHaveMoved, method } = command.call;
-  return mustHaveMoved !== true && ![residenceMethod, nameMethod, importMethod].includes(method);
+  return mustHaveMoved !== true && ![residenceMethod, nameMethod, importMethod, tablesMethod].includes(method);
 }
