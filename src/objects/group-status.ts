@@ -24,7 +24,10 @@ interface Extras {
 }
 
 /** The body of `GET /cluster`, and the report behind it. It wakes no idle group. @param env the Worker's own */
-export async function describeGroup(env: Env, group: NamedGroup) {
+export async function describeGroup(
+  env: Env,
+  group: NamedGroup,
+): Promise<{ readonly report: GroupReport; readonly body: object }> {
   const { name, cluster, target } = group;
   const extrasOf = isBoundName(name) ? boundExtras(env, group) : storeExtras(group);
   const { report, unheard } = await findUnheardPeers(cluster, target, await reportGroup(cluster, target));
