@@ -1,6 +1,7 @@
 /** Reports the nodes, the health, the backup and the cost of one group of any kind. */
 
 import { within } from "../cluster/access/target.ts";
+import { plansClass } from "../cluster/base/backup-plan.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
 import { type BackupState, backupStateOf, identityOf, readBackupNote } from "../cluster/health/backup-age.ts";
 import { costOf, usageOf } from "../cluster/health/cost.ts";
@@ -11,11 +12,11 @@ import { findUnheardPeers } from "../cluster/health/unheard-peers.ts";
 import { type GroupReport, maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
 import { boundClasses } from "../cluster/objects/classes.ts";
 import type { Env } from "../env.ts";
+import { awaitsImport } from "../protocol/membership.ts";
 import { readBackupStatus } from "../replicated/transfer/registration.ts";
 import { isBoundName } from "../support/group-name.ts";
 import { awaitUpTo } from "../support/time.ts";
 import type { NamedGroup } from "./any-group.ts";
-import { isPlanned } from "./lookup.ts";
 
 /** What the nodes' statuses do not show. */
 interface Extras {
@@ -71,7 +72,10 @@ function boundExtras(env: Env, { name, kind, target }: NamedGroup): (report: Gro
   return async ({ newest }) => {
     const isAsked = kind === "object" && newest !== undefined;
     const status = isAsked && (await readBackupStatus(within(target, 2 * maxStatusMs), "stale").catch(returning()));
-    const isHalfRestored = status !== false && !(status instanceof ApiError) && status.isHalfRestored;
+    const isHalfRestored =
+      status === false
+        ? awaitsImport(newest?.status.settings ?? {})
+        : !(status instanceof ApiError) && status.isHalfRestored;
     const [entry, failures = []] = (await registered) ?? [];
     const atMs = entry?.lastBackup?.timeMs;
     const last =
@@ -79,7 +83,7 @@ function boundExtras(env: Env, { name, kind, target }: NamedGroup): (report: Gro
         ? { time: null, age_ms: null }
         : { time: new Date(atMs).toISOString(), age_ms: Math.max(0, Date.now() - atMs) };
     return {
-      backup: found === undefined ? null : { planned: isPlanned(found), ...last },
+      backup: found === undefined ? null : { planned: plansClass(env, found.name), ...last },
       findings: isHalfRestored ? [halfRestored] : failures.map(({ reason }) => backupFailed(reason)),
     };
   };

@@ -9,18 +9,22 @@
  * them here. The "plan" is the setting that says which classes are backed up.
  */
 
-import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { plansClass } from "../cluster/base/backup-plan.ts";
+import { callBucket } from "../cluster/base/bucket.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { maxStatusMs } from "../cluster/members/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
 import { earlierObjects } from "../cluster/objects/predecessors.ts";
-import type { ObjectBackup, ObjectEntry } from "../cluster/objects/registry.ts";
+import type { ObjectBackup, ObjectEntry, Registry } from "../cluster/objects/registry.ts";
+import { exportFormats } from "../cluster/streams/export-frames.ts";
 import { type Target, within } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
-import { readBackupStatus } from "../replicated/transfer/registration.ts";
+import type { BackupKind } from "./backup-kind.ts";
+import { classKind } from "./class-kind.ts";
+import { machineKind } from "./machine-kind.ts";
 
 /** An `absent` object has backups of another deployment, and does not exist in this one. */
 export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
@@ -30,25 +34,13 @@ export interface FoundObject extends ListedObject {
   readonly backups: readonly ObjectBackup[];
   /** The ids of the registries of earlier deployments. */
   readonly predecessors: readonly string[];
-}
-
-/**
- * Whether the plan names this class. An invalid plan backs up nothing, so this returns false for one. The health report
- * shows what is invalid, and that must not prevent a look at the objects or a restore.
- */
-export function isPlanned({ env, name }: ObjectClass): boolean {
-  try {
-    return readBackupPlan(env).classes.includes(name);
-  } catch (error) {
-    if (error instanceof ApiError) return false;
-    throw error;
-  }
+  readonly kind: BackupKind;
 }
 
 /** The classes that have objects or backups, or that the plan names. */
 export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
   const known = boundClasses(env).map(async (one) =>
-    isPlanned(one) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
+    plansClass(env, one.name) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
   );
   return (await Promise.all(known)).flat();
 }
@@ -102,7 +94,8 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   // An object may exist without having registered yet, so we ask it. But we do so only if the class is known to be
   // replicated, because an ordinary Durable Object would take that probe for a request.
   const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
-  const state = entry?.state ?? (mayExist ? await askState(target) : "absent");
+  const kind = entry === undefined && mayExist ? await findKind(registries, group) : kindOf(entry);
+  const state = entry?.state ?? (mayExist ? await askState(kind, target) : "absent");
   if (state === "absent" && backups.length === 0) {
     throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
   }
@@ -111,16 +104,38 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   const predecessors = relatives.filter(({ isEarlier }) => isEarlier).map((one) => one.registry.id);
   const lastBackup =
     backups.find((one) => one.registry === registry.id) ?? backups.find((one) => predecessors.includes(one.registry));
-  return { group, name, state, backups, predecessors, ...(lastBackup && { lastBackup }) };
+  return { group, name, state, backups, predecessors, kind, ...(lastBackup && { lastBackup }) };
+}
+
+export function kindOf(entry: ObjectEntry | undefined): BackupKind {
+  return entry?.isMachine === true ? machineKind : classKind;
+}
+
+/** Returns the kind of a group whose entry may be missing, as in a new deployment, or after the bucket has lost keys. */
+export async function findKind(registries: readonly Registry[], group: string): Promise<BackupKind> {
+  for (const registry of registries) {
+    const [first] = await registry.entries(1);
+    // A list shows no kind if the metadata was dropped.
+    const entry = first && (await registry.entry(first[1].group));
+    if (entry !== undefined) return kindOf(entry);
+    const [backup] = await registry.backups(group, 1);
+    if (backup === undefined) continue;
+    const start = await callBucket(async () => {
+      const file = await registry.bucket.get(registry.backupKey(group, backup), { range: { offset: 0, length: 1 } });
+      return await file?.arrayBuffer();
+    });
+    if (start !== undefined) return new Uint8Array(start)[0] === exportFormats.machine ? machineKind : classKind;
+  }
+  return classKind;
 }
 
 /**
  * Asks the object for its state. If its group exists but has no leader, it counts as present, because an operator then
  * needs to see its nodes.
  */
-async function askState(target: Target): Promise<ListedObject["state"]> {
+async function askState(kind: BackupKind, target: Target): Promise<ListedObject["state"]> {
   if (!(await clientOf(target).exists(target))) return "absent";
-  const backupStatus = await readBackupStatus(within(target, 2 * maxStatusMs)).catch(returning());
+  const backupStatus = await kind.status(within(target, 2 * maxStatusMs)).catch(returning());
   return backupStatus instanceof ApiError ? "present" : backupStatus.state;
 }
 

@@ -14,17 +14,13 @@ import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { thrownText } from "../replicated/base/thrown-text.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
-import { withName } from "../replicated/calls/object-calls.ts";
-import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { getStream } from "../cluster/streams/export-bucket.ts";
-import { haveSamePages } from "../replicated/transfer/export-format.ts";
-import { exportStream } from "../replicated/transfer/export-stream.ts";
-import { offerName, readBackupStatus } from "../replicated/transfer/registration.ts";
-import { restoreObject, type ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
+import { unrestoredText } from "../protocol/machine-exports.ts";
+import type { ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
+import type { BackupKind, OpenBackup } from "./backup-kind.ts";
 import type { FoundObject } from "./lookup.ts";
 
 const maxFailures = 100;
@@ -66,13 +62,14 @@ function noBackup(which: string): never {
 /** Returns null if the object has no data here. */
 export async function backUpNow(
   found: ObjectClass,
+  kind: BackupKind,
   target: Target,
   reason: ObjectBackup["reason"],
 ): Promise<ObjectBackup | null> {
   const { registry } = found;
   await publishClass(found);
   const notices = await registry.failures(maxFailures, target.group);
-  const outcome = await backUpObject({ registry, target, reason, notices });
+  const outcome = await backUpObject({ registry, kind, target, reason, notices });
   if (!(outcome instanceof Error)) return outcome;
   const code = outcome instanceof ApiError ? outcome.code : "unavailable";
   throw new ApiError(code, `The backup of the present state failed: ${outcome.message}`, { ambiguous: false });
@@ -86,8 +83,8 @@ export async function restoreBackup(
   backup: ObjectBackup,
   { effects }: ObjectRestoreChoice,
 ): Promise<ObjectBackup | null> {
-  const [{ registry }, { name, group, state }] = [found, object];
-  const backupStatus = state === "absent" ? undefined : await readBackupStatus(target).catch(ignoring("group_deleted"));
+  const [{ registry }, { name, group, state, kind }] = [found, object];
+  const backupStatus = state === "absent" ? undefined : await kind.status(target).catch(ignoring("group_deleted"));
   if (backupStatus?.state === "moved") {
     throw new ApiError("invalid_parameter", "This object's data is in its plain class. Move it here before a restore.");
   }
@@ -95,32 +92,32 @@ export async function restoreBackup(
   const save = async (): Promise<void> => {
     saved = await saveForUndo(found, target, object, backup);
   };
-  const open = (): Promise<ReadableStream<Uint8Array>> => getStream(registry.bucket, registry.backupKey(group, backup));
-  const restore = (): Promise<void> => restoreObject(target, open, { effects, name, save });
-  await (name === null ? restore() : withName(target, name, restore)).catch((error: unknown) => {
-    if (error instanceof ApiError) throw error;
-    throw new ApiError("invalid_body", `The restore was refused: ${thrownText(error)}`, { isConclusive: true });
-  });
-  if (name !== null && plainGroupOf(name) === null) offerName(target, name);
+  await kind.restore(target, opening(found, group, backup), { effects, name, save });
   if (backup.registry !== registry.id) await inherit(found, target, object, backup);
   await forgetRefusedBackups(found, group).catch(ignoring("unavailable"));
   return saved;
 }
 
+function opening({ registry }: ObjectClass, group: string, backup: ObjectBackup): OpenBackup {
+  return () => getStream(registry.bucket, registry.backupKey(group, backup));
+}
+
 async function saveForUndo(
   found: ObjectClass,
   target: Target,
-  { backups }: FoundObject,
+  { backups, group, kind }: FoundObject,
   backup: ObjectBackup,
 ): Promise<ObjectBackup | null> {
-  const { state, isHalfRestored } = await readBackupStatus(target);
+  const { state, isHalfRestored } = await kind.status(target);
   if (state === "absent") return null;
   const later = backups.filter((one) => one.registry === found.registry.id && one.timeMs > backup.timeMs);
   // A half restored object can't be backed up, so the backup of the first attempt is still the newest.
   if (isHalfRestored) return later[0]?.reason === "before_restore" ? later[0] : null;
   const first = later.find(({ reason }) => reason === "before_restore");
-  const isRepeat = first !== undefined && (await hasDataOf(found, target, backup));
-  return isRepeat ? first : await backUpNow(found, target, "before_restore");
+  // Another backup is always safe, and it or the restore reports a fault that lasts.
+  const isRepeat =
+    first !== undefined && (await kind.hasDataOf(target, opening(found, group, backup)).catch(() => false));
+  return isRepeat ? first : await backUpNow(found, kind, target, "before_restore");
 }
 
 /**
@@ -130,7 +127,7 @@ async function saveForUndo(
 async function inherit(
   { registry }: ObjectClass,
   target: Target,
-  { name, group, predecessors }: FoundObject,
+  { name, group, predecessors, kind }: FoundObject,
   backup: ObjectBackup,
 ): Promise<void> {
   for (const earlier of predecessors) {
@@ -138,18 +135,8 @@ async function inherit(
     if (id !== undefined && name !== null) await leaveName({ ...target, group: id }, name);
   }
   // A list merges the entries of deployments by their names, and the object may have registered with only the hash of its own.
-  await registry.register({ group, name, state: "present" }).catch(ignoringLock);
+  await registry.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
   await registry.putInherited(group, backup).catch(ignoringLock);
-}
-
-async function hasDataOf({ registry }: ObjectClass, target: Target, backup: ObjectBackup): Promise<boolean> {
-  try {
-    const stored = await getStream(registry.bucket, registry.backupKey(target.group, backup));
-    return await haveSamePages(stored, await exportStream(target));
-  } catch {
-    // Another backup is always safe, and it or the restore reports a fault that lasts.
-    return false;
-  }
 }
 
 /**
@@ -158,5 +145,9 @@ async function hasDataOf({ registry }: ObjectClass, target: Target, backup: Obje
  */
 async function forgetRefusedBackups({ registry }: ObjectClass, group: string): Promise<void> {
   const failures = await registry.failures(maxFailures, group);
-  await registry.delete(failures.filter(({ reason }) => reason === halfRestoredText).map(({ key }) => key));
+  await registry.delete(
+    failures
+      .filter(({ reason }) => reason === halfRestoredText || reason.endsWith(unrestoredText))
+      .map(({ key }) => key),
+  );
 }

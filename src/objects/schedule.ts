@@ -1,5 +1,5 @@
 /**
- * Backs up the changed objects of the plan's classes when the Worker's cron trigger fires.
+ * Backs up the changed objects and state machines of the plan's classes when the Worker's cron trigger fires.
  *
  * The "plan" is the setting that says which classes are backed up. A Worker can't list the objects of a class, so each
  * changed object puts a "notice" into the R2 bucket. A trigger lists the notices and the stored failures of earlier
@@ -18,6 +18,8 @@ import { classTarget } from "../replicated/calls/deployment.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { plural } from "../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";
+import type { BackupKind } from "./backup-kind.ts";
+import { findKind, kindOf } from "./lookup.ts";
 
 /**
  * A trigger starts no further backup after `maxRunMs`, and runs `lanes` of them at once. The platform ends it after 15
@@ -103,6 +105,7 @@ class ClassRun {
   private loading: Promise<void> | undefined;
   private checkedTo: string | undefined;
   private publishedAs: string | undefined;
+  private kind: BackupKind | undefined;
   private meetsLock = false;
   private reportedMs = 0;
   private saved = 0;
@@ -143,7 +146,9 @@ class ClassRun {
     const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
     for (const queue of [changed, retries]) queue.delete(group);
     const target = classTarget(found.env, group, backupTimeoutMs);
-    const outcome = await backUpObject({ registry: found.registry, target, reason: "plan", notices, meetsLock, admit });
+    const { registry } = found;
+    const kind = this.kind ?? (await findKind([registry], group));
+    const outcome = await backUpObject({ registry, kind, target, reason: "plan", notices, meetsLock, admit });
     if (!(outcome instanceof Error)) this.saved += outcome === null ? 0 : 1;
     else if (outcome.message !== otherExportText) {
       this.failed += 1;
@@ -174,6 +179,9 @@ class ClassRun {
   private async findLost(intactShare: number): Promise<void> {
     const { registry } = this.found;
     const page = await registry.entries(pageEntries, "", this.checkedTo);
+    // An entry has no name if the metadata was dropped, and then no kind either.
+    const named = page.find(([, { name }]) => name !== null);
+    this.kind = named && kindOf(named[1]);
     let intact = 0;
     for (const [position, entry] of page) {
       if (intact === intactShare) return;

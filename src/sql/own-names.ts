@@ -59,6 +59,8 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 export const keptResultsTable = "replicated_calls";
 /** The view with the `StateRecord` of a user's state machine. With this prefix, 0.9.0 takes it for the node's own too. */
 export const stateRecordView = "raft_watch_state";
+/** The view in which a node of a user's state machine records its last backup. 0.9.0 takes it for the node's own too. */
+export const backupRecordView = "raft_watch_backup";
 /** The tables in which a node saves rows that a snapshot would erase begin with this. 0.9.0 takes them for the node's own too. */
 export const asidePrefix = "raft_watch_aside_";
 /** The table by which a node sees whether a deferred foreign key is violated. 0.9.0 takes it for the node's own too. */

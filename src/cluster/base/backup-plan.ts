@@ -8,7 +8,7 @@ import { type Env, isIdentifier, systemGroup } from "../../env.ts";
 export interface BackupPlan {
   /** Names and patterns, as `groupsNamed` expands them. */
   readonly groups: readonly string[];
-  /** The bindings of replicated classes. */
+  /** The bindings of replicated classes and of state machines. */
   readonly classes: readonly string[];
   /** How often all keys are copied. Between two copies, changes are recorded. */
   readonly copyEveryDays: number;
@@ -40,6 +40,19 @@ export function isPlanned(env: Env, group: string): boolean | ApiError {
     return readBackupPlan(env).groups.some((name) => groupsNamed(name, [group]).length > 0) || group === systemGroup;
   } catch (error) {
     if (error instanceof ApiError) return error;
+    throw error;
+  }
+}
+
+/**
+ * Whether the plan names this binding. An invalid plan backs up nothing, so this returns false for one. The health report
+ * shows what is invalid, and that must not prevent a look at the objects or a restore.
+ */
+export function plansClass(env: Env, binding: string): boolean {
+  try {
+    return readBackupPlan(env).classes.includes(binding);
+  } catch (error) {
+    if (error instanceof ApiError) return false;
     throw error;
   }
 }

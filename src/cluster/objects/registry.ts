@@ -1,5 +1,5 @@
 /**
- * The keys by which the bucket of the backups knows the objects of one replicated class
+ * The keys by which the bucket of the backups knows the objects of one replicated class, or the groups of one state machine
  * (docs/internals/object-backups.md).
  *
  * A Worker can't list the objects of a class, and to ask each one for changes would wake them all. So each object
@@ -36,6 +36,8 @@ export interface ObjectEntry {
   readonly id?: string;
   /** A `moved` object has its data in the plain class. */
   readonly state: "present" | "deleted" | "moved";
+  /** Set for a group of a user's state machine. */
+  readonly isMachine?: true;
   readonly lastBackup?: ObjectBackup;
   /** The round of notices that the last backup has begun. Release 0.5.0 does not store this field. */
   readonly round?: number;

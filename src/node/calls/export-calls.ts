@@ -13,46 +13,54 @@
 import { concatenate, unlessMalformed } from "../../bytes/records.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../protocol/json.ts";
-import { decodeImport, type ExportDescription, type ImportRequest } from "../../protocol/machine-exports.ts";
-import { recoveryConfirmation } from "../../protocol/membership.ts";
+import {
+  decodeImport,
+  type ExportDescription,
+  holdMs,
+  type ImportRequest,
+  unrestoredText,
+} from "../../protocol/machine-exports.ts";
+import { awaitsImport, recoveryConfirmation } from "../../protocol/membership.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
+import type { StateMachine } from "../../state-machine.ts";
 import { answer, answerJson, badRequest, refuse } from "../base/answers.ts";
 import { messageOf, refusal, type Refused } from "../base/refusals.ts";
 import type { Task } from "../turn/scheduler.ts";
 import { recover } from "../membership/recovery.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
+import { hasCommandAfter } from "../snapshot/backup-notices.ts";
 import { MachineSnapshots } from "../snapshot/machine-snapshots.ts";
-import { exportIndex, exportPeer } from "../snapshot/snapshot-store.ts";
+import { exportIndex, exportPeer, ForeignPageError } from "../snapshot/snapshot-store.ts";
 import { addPage, emptyChecksum } from "../transport/snapshot-page.ts";
 import { canApply } from "../turn/applier.ts";
 import { positionOf } from "./lifecycle-calls.ts";
 
 type Step<Name> = Extract<ImportRequest, { readonly step: Name }>;
 
-const notOwn = refusal(
+export const notOwn = refusal(
   "other_machine",
   "This binding has the key-value store or a replicated class, which have backups of their own.",
 );
-const exportEnded = refusal(
+export const exportEnded = refusal(
   "superseded",
   "its node has restarted, or has needed the snapshot for a peer, another export, a change of the tables or its space",
 );
-const importEnded = refusal("superseded", "the node has restarted, or another restore has begun");
+export const importEnded = refusal("superseded", "the node has restarted, or another restore has begun");
 const membersChange = refusal("timeout", "the members of the group are changing");
 const unconfirmed = refusal(
   "not_confirmed",
   `This group has state, which a restore replaces. Confirm the loss with { confirm: "${recoveryConfirmation}" }.`,
 );
-const noSpace = refusal(
-  "store_full",
-  "The node has no space for the export beside its present state. Restore into a new group, or call delete() first.",
-);
-const maxReadBytes = 1024 * 1024;
+const noSpace = refusal("store_full", "The node has no space for the export beside its present state.");
+const held = refusal("held", "a restore is saving the present state");
+const unrestored = refusal("awaits_restore", unrestoredText);
 
 export class ExportCalls {
   private readonly lifecycle: NodeLifecycle;
   private readonly transaction: (work: () => void) => void;
+  /** The staged export for which commands are held back. */
+  private hold: { readonly id: string; readonly untilMs: number } | null = null;
 
   /** @param transaction runs work whose writes an exception undoes */
   constructor(lifecycle: NodeLifecycle, transaction: (work: () => void) => void) {
@@ -60,11 +68,18 @@ export class ExportCalls {
     this.transaction = transaction;
   }
 
+  /** Returns why no call may reach the state machine now, or null. */
+  callRefusal(node: Node): Refused | null {
+    if (awaitsImport(node.membership.settings)) return unrestored;
+    return this.hold !== null && node.nowMs() < this.hold.untilMs ? held : null;
+  }
+
   /** Answers an `ExportRequest`. */
   export(body: Uint8Array, node: Node): Response {
     const { driver, environment } = node;
     if (!(environment.snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());
-    const { step, id, sequence, groupId, minIndex } = fieldsIn(parseJson(body));
+    const { step, id, sequence, groupId, minIndex, index } = fieldsIn(parseJson(body));
+    if (step === "saved") return answerJson(node.environment.notices?.saved(Number(index)) ?? null, node.answeredBy());
     if (step === "open") return this.open(groupId, Number(minIndex), node, environment.snapshots);
     const { sender } = driver.snapshots;
     if (step === "close") {
@@ -88,7 +103,9 @@ export class ExportCalls {
     const returning = this.returning(node);
     let refused: Refused | null = null;
     if (request.step === "stage") refused = this.stage(request, page, node, snapshots);
+    else if (request.step === "hold") refused = this.holdCommands(request.described.id, node, snapshots);
     else if (request.step === "install") refused = this.install(request, node, snapshots);
+    if (request.step === "install" || request.step === "end") this.hold = null;
     // Another restore may have staged its export since, and still needs the list.
     const isStaged = snapshots.staging()?.complete === true;
     if (request.step === "stage" && refused === null && isStaged) this.saveReturning(returning);
@@ -137,8 +154,8 @@ export class ExportCalls {
     // Committed commands that are not applied yet may create a table, so they are applied before the tables are
     // checked.
     driver.current(nowMs);
-    const disputed = node.requests.disputeRefusal();
-    if (disputed !== null) return refuse(disputed, node.answeredBy());
+    const refused = awaitsImport(node.membership.settings) ? unrestored : node.requests.disputeRefusal();
+    if (refused !== null) return refuse(refused, node.answeredBy());
     const unfit = store.refusal();
     if (unfit !== null) return refuse(refusal("other_machine", unfit), node.answeredBy());
     const isSound = driver.isActive && driver.readRefusal === null;
@@ -165,6 +182,7 @@ export class ExportCalls {
     if (isJoint(raft.configuration)) return membersChange;
     const refused = sequence === 0 ? this.restoreRefusal(request, node) : null;
     if (refused !== null) return refused;
+    if (sequence === 0 && this.hasLapsed(described.id, node)) this.hold = null;
     const snapshot = { ...raft.snapshot(), index: exportIndex };
     const message = {
       type: "installSnapshot",
@@ -187,6 +205,18 @@ export class ExportCalls {
     return refusal("foreign_export", foreign);
   }
 
+  private holdCommands(id: string, node: Node, store: MachineSnapshots): Refused | null {
+    if (store.staging()?.cutId !== id || this.hasLapsed(id, node)) return importEnded;
+    this.hold = { id, untilMs: node.nowMs() + holdMs };
+    node.driver.snapshots.receiver.keep(node.nowMs());
+    return null;
+  }
+
+  /** Whether commands may have been acknowledged that the backup before this restore is missing. */
+  private hasLapsed(id: string, node: Node): boolean {
+    return this.hold?.id === id && node.nowMs() >= this.hold.untilMs;
+  }
+
   /** Makes a forced recovery, with the staged pages in place of the state. A repeated call changes nothing. */
   private install(request: Step<"install">, node: Node, snapshots: MachineSnapshots): Refused | null {
     const { lifecycle } = this;
@@ -199,14 +229,15 @@ export class ExportCalls {
     }
     const [staged, now] = [snapshots.staging(), positionOf(node)];
     const isAlone = members(now.configuration).join() === now.identity.node && now.identity.groupId === groupId;
-    if (staged?.cutId !== described.id || !staged.complete || !isAlone) return importEnded;
+    if (staged?.cutId !== described.id || !staged.complete || !isAlone || this.hasLapsed(described.id, node))
+      return importEnded;
     const refused = this.restoreRefusal(request, node);
     if (refused !== null) return refused;
     lifecycle.stop();
     try {
       this.transaction(() => snapshots.installImport(() => lifecycle.openSurvivor()));
     } catch (error) {
-      return refusal("foreign_export", `The state machine can't start with the export's tables: ${messageOf(error)}`);
+      return startRefusal(error);
     }
     // The commands of the log belong to the replaced state, and no stored time may lie in the future.
     const timeMs = Math.max(now.timeMs, described.timeMs);
@@ -219,12 +250,9 @@ export class ExportCalls {
   }
 
   private restoreRefusal({ described, isConfirmed }: ImportRequest, node: Node): Refused | null {
-    const { machine } = node.environment;
     const { commonRules, log } = node.driver.raft;
-    if (!canApply(machine, described.rules)) {
-      const cause = `The export has the rules ${described.rules}, and the deployed state machine only ${node.rules}`;
-      return refusal("foreign_export", `${cause}. Deploy the newer code first.`);
-    }
+    const later = laterExportRefusal(node.environment.machine, described);
+    if (later !== null) return later;
     // As the only member, this node would begin to use its rules, and the others could no longer join it.
     if (Math.max(commonRules, log.committedRules) < node.rules) {
       return refusal("timeout", `a deploy has not yet brought the rules ${node.rules} to every node`);
@@ -242,16 +270,30 @@ export class ExportCalls {
   }
 
   /** False only if the log shows that no command has followed the group's creation, or an earlier restore of the same export. */
-  private hasState(exportId: string, { driver, membership }: Node): boolean {
-    const { log } = driver.raft;
-    const restored = this.lifecycle.tables.open().membership.recovery().made?.restored;
-    const startIndex = restored?.exportId === exportId ? restored.index : membership.startIndex;
-    if (log.firstIndex !== startIndex + 1) return true;
-    for (let next = log.firstIndex; next <= log.lastIndex;) {
-      const entries = log.read(next, log.lastIndex, maxReadBytes);
-      if (entries.some(({ kind }) => kind === "command")) return true;
-      next += entries.length;
-    }
-    return false;
+  private hasState(exportId: string, node: Node): boolean {
+    const { membership, driver } = node;
+    if (awaitsImport(membership.settings) || restoredExportOf(node, this.lifecycle) === exportId) return false;
+    return hasCommandAfter(driver.raft, membership.startIndex);
   }
+}
+
+/** Returns the id of the export that this node has installed, unless a command has followed. */
+export function restoredExportOf({ driver }: Node, { tables }: NodeLifecycle): string | undefined {
+  const restored = tables.open().membership.recovery().made?.restored;
+  return restored === undefined || hasCommandAfter(driver.raft, restored.index) ? undefined : restored.exportId;
+}
+
+export function laterExportRefusal(machine: StateMachine, { rules }: ExportDescription): Refused | null {
+  if (canApply(machine, rules)) return null;
+  const cause = `The export has the rules ${rules}, and the deployed state machine only ${machine.rules ?? 0}`;
+  return refusal("foreign_export", `${cause}. Deploy the newer code first.`);
+}
+
+/** @param error what `installImport` has thrown */
+export function startRefusal(error: unknown): Refused {
+  const cause =
+    error instanceof ForeignPageError
+      ? "The export is from another state machine"
+      : "The state machine can't start with the export's tables";
+  return refusal("foreign_export", `${cause}: ${messageOf(error)}`);
 }

@@ -18,8 +18,9 @@ import {
   type JoinRequest,
   type MembershipStatus,
 } from "../../protocol/membership.ts";
-import { simpleConfiguration } from "../../raft/configuration.ts";
+import { simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
+import { groupAttributesWith } from "../storage/attributes.ts";
 import type { NodeName } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";
 import {
@@ -124,13 +125,13 @@ export interface ExistingNode {
 export function found(
   { storage, membership, machine }: Survivor,
   name: NodeName,
-  epoch: number,
-  founding: Founding,
+  { epoch, founding, awaitsImport }: FoundRequest & { readonly founding: Founding },
 ): void {
   const configuration = simpleConfiguration(founding.voters, founding.learners);
   const [index, term] = [startIndexOf(founding), 1];
   storage.create(newIdentity(name, foundedGroupId(name.group, epoch, founding)), configuration);
-  storage.restore({ index, term, timeMs: 0, configuration });
+  const attributes = awaitsImport && { [wholeGroup]: groupAttributesWith(configuration, undefined, { awaitsImport }) };
+  storage.restore({ index, term, timeMs: 0, configuration: { ...configuration, ...(attributes && { attributes }) } });
   storage.saveHardState({ term, vote: null });
   membership.create(false, configuration);
   membership.saveRecovery({ made: null, untold: [] });

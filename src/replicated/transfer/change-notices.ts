@@ -12,6 +12,7 @@
  */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
+import { noticePauseMs, verifyEveryMs } from "../../cluster/objects/registrar.ts";
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
@@ -41,13 +42,7 @@ const marks = {
 } as const;
 
 const kinds = ["begin", "confirm", "name"] as const;
-const firstPauseMs = 20_000;
-const maxPauseMs = 3_600_000;
-/**
- * How often an object in use checks that the bucket still has its "entry", which registers the object there, and its
- * notice or backup. A lifecycle rule or an operator can have deleted them.
- */
-const verifyEveryMs = 600_000;
+const { first: firstPauseMs, max: maxPauseMs } = noticePauseMs;
 const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
 /** Changes of these tables are in no export. */
 const unexported =

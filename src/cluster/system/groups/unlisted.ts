@@ -151,8 +151,12 @@ async function decideStart(cluster: ClusterClient, target: Target, proposed: Sta
   return typeof decided === "number" ? decided : 1;
 }
 
-/** Creates the group again if it was deleted, and returns whether it was. Its indexes are above those of the deleted one. */
-export async function createUnlisted(cluster: ClusterClient, target: Target): Promise<boolean> {
+/**
+ * Creates the group again if it was deleted, and returns whether it was. Its indexes are above those of the deleted one.
+ *
+ * @param awaitsImport see `GroupMarks.awaitsImport`
+ */
+export async function createUnlisted(cluster: ClusterClient, target: Target, awaitsImport = false): Promise<boolean> {
   const successor = await settleDeletion(cluster, target);
   if (successor === null) return false;
   const { epoch, startMs } = successor;
@@ -164,6 +168,6 @@ export async function createUnlisted(cluster: ClusterClient, target: Target): Pr
     voters: ids("voter"),
     learners: ids("learner"),
   };
-  await foundGroup(cluster, () => target, { epoch, founding }, true);
+  await foundGroup(cluster, () => target, { epoch, founding, ...(awaitsImport && { awaitsImport }) }, true);
   return true;
 }

@@ -1,0 +1,82 @@
+/**
+ * Makes a node's calls to the registry in the bucket (docs/internals/object-backups.md).
+ *
+ * A replicated object or a state machine registers there, and puts a notice at its first change after a backup, which asks
+ * the next trigger for another one. Each kind decides by itself when such a call is due.
+ */
+
+import { withTimeout } from "../../support/time.ts";
+import { ignoringLock } from "../base/bucket.ts";
+import { type ObjectEntry, Registry } from "./registry.ts";
+
+/** `round` and `noticeMs` make the key of the group's notice. The time is null until the bucket has that notice. */
+export interface Standing {
+  readonly entry: ObjectEntry;
+  readonly round: number;
+  readonly noticeMs: number | null;
+  /** Whether a backup has begun before. */
+  readonly wasSaved: boolean;
+}
+
+/** The pauses between the attempts at a notice. */
+export const noticePauseMs = { first: 20_000, max: 3_600_000 } as const;
+/** How often a group in use checks that the bucket still has its keys. A lifecycle rule or an operator can have deleted them. */
+export const verifyEveryMs = 600_000;
+/**
+ * How long a node waits for the bucket. A call of R2 can't be aborted, so the node only stops waiting for it. Otherwise
+ * one call that hangs would prevent all further attempts.
+ */
+const bucketTimeoutMs = 15_000;
+
+/** Each method returns false if it fails or times out. The registry has logged the bucket's error, and the node retries. */
+export class BucketRegistrar {
+  private readonly open: () => Registry;
+  private readonly budget: { run(callee: string, call: () => Promise<void>): Promise<void> };
+
+  constructor(bucket: R2Bucket, namespace: DurableObjectNamespace, budget: BucketRegistrar["budget"]) {
+    this.open = () => Registry.of(bucket, namespace);
+    this.budget = budget;
+  }
+
+  /** Stores the entry and the notice. */
+  notify(standing: Standing): Promise<boolean> {
+    return this.attempt((registry) => notify(registry, standing));
+  }
+
+  /** Asks for a backup if the bucket has lost the entry, the notice or the last backup. */
+  verify(standing: Standing): Promise<boolean> {
+    return this.attempt(async (registry) => {
+      if (!(await isCovered(registry, standing))) await notify(registry, standing);
+    });
+  }
+
+  private attempt(work: (registry: Registry) => Promise<void>): Promise<boolean> {
+    const workUntil = (signal: AbortSignal): Promise<void> =>
+      new Promise((resolve, reject) => {
+        signal.addEventListener("abort", reject);
+        work(this.open()).then(resolve, reject);
+      });
+    return this.budget
+      .run("", () => withTimeout(bucketTimeoutMs, workUntil))
+      .then(
+        () => true,
+        () => false,
+      );
+  }
+}
+
+/** If the entry of a saved group is missing, keys have been deleted from the bucket. The health report shows that loss. */
+async function notify(registry: Registry, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
+  // A bucket lock can refuse to overwrite the entry. We ignore that here, because the backup that follows the notice
+  // updates the entry too, and reports the lock.
+  const wasKnown = await registry.register(entry).catch(ignoringLock);
+  await registry.addNotice(registry.noticeOf(entry.group, noticeMs ?? Math.floor(Date.now()), round));
+  if (wasSaved && wasKnown === false) await registry.addLoss();
+}
+
+/** Whether the bucket has the group's last backup, or the notice that leads to its next one. */
+async function isCovered(registry: Registry, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
+  if (noticeMs !== null) return await registry.has(registry.noticeOf(group, noticeMs, round).key);
+  const entry = await registry.entry(group);
+  return entry !== undefined && (await registry.hasLastBackup(entry));
+}
