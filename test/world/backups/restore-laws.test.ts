@@ -284,6 +284,18 @@ test("a backup by 0.9.0 of a class with a migrator is restored by the steps that
     expect(world.contentOf("a")).toEqual(migrated);
   }));
 
+test("a step reads the name of a deleted object whose group is a hash, in its rehearsal too", () =>
+  play(new Books(classOf({})), async (world) => {
+    const exported = await world.book("a:1", (book) => book.$admin.export());
+    await world.book("a:1", (book) => book.$admin.delete());
+    world.release(
+      classOf({ history: ["CREATE TABLE named (name CHECK (name = 'a:1')); INSERT INTO named VALUES ($name)"] }),
+    );
+    await expect(world.book("b:1", (book) => book.$admin.restore(exported))).rejects.toThrow("CHECK");
+    await world.book("a:1", (book) => book.$admin.restore(exported));
+    expect(await world.book("a:1", (book) => book.values())).toEqual({ runs: 1 });
+  }));
+
 test("one command restores several objects or all, and a wrong name restores none", () =>
   play(new Books(classOf({})), async (world) => {
     const names = ["a", "b:1", "c"];
