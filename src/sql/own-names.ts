@@ -92,6 +92,11 @@ export function isOwnName(name: string): boolean {
   return local.test(name) || ofParts.test(name);
 }
 
+/** Whether an operator may see the rows of this table. The other parts have results and requests of single callers. */
+export function isShownName(name: string): boolean {
+  return !isOwnName(name) || name === "replicated_values" || name === "replicated_schedules";
+}
+
 /** Returns an SQL condition that tests a column as `isOwnName` tests a name. */
 export function isOwnNameIn(column: string): string {
   const names = [...localNames, ...partNames];

@@ -28,7 +28,7 @@ export class VirtualRows {
     // The first column of an R*Tree is its rowid.
     this.columns = [...(moduleOf(entry.sql) === "fts5" ? ["rowid"] : []), ...found.map(({ name }) => name)];
     this.table = prefix + entry.name;
-    this.definition = ` (${this.columns.map((_, at) => (at === 0 ? "id INTEGER PRIMARY KEY" : `c${at}`)).join(", ")})`;
+    this.definition = ` (${this.columns.map((_, at) => copyColumn(at) + (at === 0 ? " INTEGER PRIMARY KEY" : "")).join(", ")})`;
   }
 
   /** About how much `fill` stores. */
@@ -54,4 +54,9 @@ export class VirtualRows {
 /** Returns the name of the table whose rows this one has: that of a copy's virtual table, or else its own. */
 export function originalOf(table: string): string {
   return table.startsWith(prefix) ? table.slice(prefix.length) : table;
+}
+
+/** Returns the name that a column of a virtual table has in the copy. */
+export function copyColumn(position: number): string {
+  return position === 0 ? "id" : `c${position}`;
 }

@@ -12,6 +12,7 @@ import { decodeResult } from "../../kv/result-codec.ts";
 import { decodeOutcomes } from "../../protocol/batch.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
+import { tablesPath } from "../../protocol/tables.ts";
 import { type ApiError, inDoubt } from "../base/errors.ts";
 import { type CallResult, type NodeCall, retriedPaths } from "../routing/transport/node-call.ts";
 
@@ -26,6 +27,7 @@ const readingPaths: ReadonlySet<Path> = new Set([
   internalPath.status,
   internalPath.metrics,
   memberRecord.path,
+  tablesPath,
 ]);
 
 /**

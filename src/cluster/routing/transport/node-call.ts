@@ -27,6 +27,7 @@ import { parseJson } from "../../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
 import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../protocol/platform-refusals.ts";
 import { readStatus } from "../../../protocol/read-status.ts";
+import type { tablesPath } from "../../../protocol/tables.ts";
 import type { Location } from "../../../support/distances.ts";
 import type { AnswerHolder, Share } from "../../../support/memory.ts";
 
@@ -115,6 +116,7 @@ export interface NodeCall {
   readonly path:
     | (typeof internalPath)[keyof typeof internalPath]
     | typeof memberRecord.path
+    | typeof tablesPath
     | (typeof transferPath)[keyof typeof transferPath]
     | (typeof disputePath)[keyof typeof disputePath];
   readonly body: Uint8Array | null;

@@ -1,0 +1,150 @@
+/** Turns an operator's request for rows into a scan, and its result into a page with a cursor. */
+
+import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
+import { Checksum } from "../bytes/checksum.ts";
+import { decodeHex, encodeHex } from "../bytes/hex.ts";
+import { encodeText, unlessMalformed } from "../bytes/records.ts";
+import type { Cell, RowFilter, RowsPage, RowsRequest } from "../protocol/tables.ts";
+import type { Sql } from "../state-machine.ts";
+import { type Exact, joined } from "./exact.ts";
+import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
+import { compared, InvalidScan, maxExaminedRows, maxSkip, type Scan, type ScanPosition, scanRows } from "./row-scan.ts";
+import { findColumn, findTable, type ShownColumn, type ShownTable } from "./shown-tables.ts";
+
+type Plan = Pick<Scan, "source" | "order" | "within" | "filter">;
+
+/** A single row can exceed these. */
+const maxPageBytes = 256 * 1024;
+const maxCopyBytes = 1_000_000;
+const maxCursorKeyBytes = 512;
+
+export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
+  const { filter, after, limit, valueBytes } = request;
+  const table = findTable(sql, request.table);
+  const plan = filter === undefined ? table.accesses[0] : planFor(table, filter);
+  const { rows, examined, next } = scanRows(sql, {
+    ...plan,
+    wanted: table.columns.map(({ name }) => ({ name: markedCell(name, valueBytes), affinity: "other" })),
+    storedBytes: sizeOf(table.columns.filter(({ isGenerated }) => !isGenerated)),
+    wantedBytes: sizeOf(table.columns, valueBytes),
+    after: decodeCursor(plan, after),
+    limit,
+    maxBytes: maxPageBytes,
+    maxKeyBytes: maxCursorKeyBytes,
+  });
+  const columns = table.columns.map(({ title }) => title);
+  const cells = rows.map((row) => row.map(cellOf));
+  return { table: table.name, columns, rows: cells, examined, next: encodeCursor(plan, next) };
+}
+
+/** Returns the next rows with their whole values, and without generated columns. */
+export function copyRows(sql: Sql, name: string, after?: string): { block: RowBlock; next: string | null } {
+  const table = findTable(sql, name);
+  const [plan] = table.accesses;
+  const wanted = table.columns.filter(({ isGenerated }) => !isGenerated);
+  const { rows, next } = scanRows(sql, {
+    ...plan,
+    wanted,
+    storedBytes: sizeOf(wanted),
+    wantedBytes: sizeOf(wanted),
+    after: decodeCursor(plan, after),
+    limit: maxExaminedRows,
+    maxBytes: maxCopyBytes,
+    maxKeyBytes: Infinity,
+  });
+  return { block: { table: name, columns: wanted.map(({ title }) => title), rows }, next: encodeCursor(plan, next) };
+}
+
+function sizeOf(columns: readonly ShownColumn[], maxBytes?: number): string {
+  const lengths = columns.map(({ name }) => `ifnull(octet_length(${name}), 0)`);
+  const counted = maxBytes === undefined ? lengths : lengths.map((length) => `min(${length}, ${maxBytes})`);
+  return `${joined(counted, "+")} + ${5 * columns.length}`;
+}
+
+/** Texts compare by their bytes, so that the result does not depend on which index exists. */
+function planFor(table: ShownTable, { column: title, operator, value: text }: RowFilter): Plan {
+  const column = findColumn(table, title);
+  const value = parseValue(text, /CHAR|CLOB|TEXT/i.test(column.type) && column.affinity === "other");
+  const [byKey] = table.accesses;
+  if (operator === "~") {
+    const bytes = value instanceof Uint8Array ? value : encodeText(typeof value === "string" ? value : text);
+    return { ...byKey, filter: { text: `instr(CAST(${column.name} AS BLOB), ?) > 0`, values: [bytes] } };
+  }
+  const sign = operator === "=" ? "IS" : operator === "!=" ? "IS NOT" : operator;
+  const filter = compared({ name: column.name, collation: " COLLATE BINARY" }, sign, value);
+  const access = table.accesses.find(({ order: [first] }) => {
+    return first?.name === column.name && (operator === "=" || /^$|"BINARY"/i.test(first.collation));
+  });
+  const [first, ...rest] = access?.order ?? [];
+  if (access === undefined || first === undefined || operator === "!=") return { ...byKey, filter };
+  if (operator === "=")
+    return { ...access, order: rest, filter, within: { ...compared(first, sign, value), side: "fixed" } };
+  const side = operator.startsWith(">") === first.isDescending ? "end" : "start";
+  return { ...access, filter, within: { ...compared(first, sign, value), side } };
+}
+
+/** @param isText whether the column has only texts, so that `007` is not a number */
+function parseValue(text: string, isText: boolean): Exact {
+  if (text === "NULL") return null;
+  if (/^'(?:[^']|'')*'$/.test(text)) return text.slice(1, -1).replaceAll("''", "'");
+  if (/^x'(?:[\da-f]{2})*'$/i.test(text)) return decodeHex(text.slice(2, -1));
+  if (isText || !/^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/i.test(text)) return text;
+  return /^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? BigInt(text) : Number(text);
+}
+
+/** SQL for a blob that has the first letter of a value's type, its size, a space, and its first bytes. */
+function markedCell(name: string, maxBytes: number): string {
+  const start = `substr(CAST(${name} AS BLOB), 1, iif(typeof(${name}) = 'integer', 20, ${maxBytes}))`;
+  const marked = `CAST(substr(typeof(${name}), 1, 1) || octet_length(${name}) || ' ' || ifnull(${start}, '') AS BLOB)`;
+  return `iif(typeof(${name}) IN ('real', 'null'), ${name}, ${marked})`;
+}
+
+function cellOf(marked: Exact): Cell {
+  // JSON has no infinity, and would make a large real look like an exact integer.
+  if (typeof marked === "number" && Math.abs(marked) > Number.MAX_SAFE_INTEGER) {
+    return { type: "real", text: marked.toExponential().replace("Infinity", "9e999") };
+  }
+  if (marked === null || typeof marked === "number") return marked;
+  const all = new Uint8Array(marked as ArrayBuffer);
+  const space = all.indexOf(" ".charCodeAt(0));
+  const [head, bytes] = [String.fromCharCode(...all.subarray(0, space)), all.subarray(space + 1)];
+  const size = Number(head.slice(1));
+  const cut = size > bytes.length && { size_bytes: size };
+  if (head.startsWith("b")) return { type: "blob", text: encodeHex(bytes), ...cut };
+  const text = textOf(bytes, cut !== false);
+  if (text === undefined) return { type: "raw_text", text: encodeHex(bytes), ...cut };
+  if (head.startsWith("i")) return Number.isSafeInteger(Number(text)) ? Number(text) : { type: "integer", text };
+  return cut === false ? text : { type: "text", text, ...cut };
+}
+
+/** @param isCut whether the last character may be incomplete */
+function textOf(bytes: Uint8Array, isCut: boolean): string | undefined {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut });
+  } catch {
+    return undefined;
+  }
+}
+
+/** A position means nothing in another order, so a cursor has the checksum of its plan. */
+function checksumOf({ source, order, filter }: Plan): number {
+  const checksum = new Checksum();
+  checksum.add(encodeText(JSON.stringify([source, order, filter])));
+  return checksum.value;
+}
+
+function encodeCursor(plan: Plan, position: ScanPosition | null): string | null {
+  if (position === null) return null;
+  const row = [checksumOf(plan), position.isCut ? -position.skip : position.skip, ...position.key];
+  return encodeBase64Url(encodePage([{ table: "", columns: row.map(() => ""), rows: [row] }], 0));
+}
+
+function decodeCursor(plan: Plan, cursor: string | undefined): ScanPosition | null {
+  if (cursor === undefined) return null;
+  const bytes = decodeBase64Url(cursor) ?? new Uint8Array();
+  const [checksum, signed, ...key] = unlessMalformed(() => decodePage(bytes))?.[0]?.rows[0] ?? [];
+  const [skip, isCut] = [Math.abs(Number(signed)), Number(signed) < 0];
+  const fits = skip === 0 ? key.length === plan.order.length : key.length <= plan.order.length;
+  if (checksum === checksumOf(plan) && Number.isInteger(skip) && skip <= maxSkip && fits) return { key, skip, isCut };
+  throw new InvalidScan("after must come from an earlier page with the same table, filter and indexes.");
+}
