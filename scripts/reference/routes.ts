@@ -58,6 +58,7 @@ const sections = {
   Members: "members",
   "Export and import": "backups",
   "Replicated objects": "objects",
+  Tables: "tables",
   "The Worker": "worker",
   Diagnosis: "diagnosis",
 };

@@ -5,5 +5,5 @@ const encoder = new TextEncoder();
 /** Text counts as UTF-8. */
 export async function sha256(content: Uint8Array | string): Promise<Uint8Array> {
   const bytes = typeof content === "string" ? encoder.encode(content) : content;
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>));
 }

@@ -107,6 +107,14 @@ The token is stored in ~/.config/raftctl/settings.json, and is sent only to that
 without a scheme means https://, except on this machine.`,
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
+  rows: `
+Name an object or a state machine with --group BOOK/acme. Values of storage.put are in the table
+replicated_values. In a filter, 42, NULL, x'00ff' and '42' mean what they do in SQL, and ~ means
+contains. A page examines at most 5,000 rows, so it can be short or empty although more follow.`,
+  dump: `
+raftctl dump --group BOOK/acme | sqlite3 acme.db
+
+A dump is one transaction. If it breaks off, it loads nothing, and the exit code is not 0.`,
   objects: `
 The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS. list wakes no object.
 restore first saves the data that it replaces, and only --backup selects that copy. It migrates a

@@ -50,7 +50,7 @@ export function anyGroupResource(path: string, handlers: Handlers<AnyGroupReques
   return plainResource(path, Object.fromEntries(checked));
 }
 
-async function anyGroupRequest(call: RouteCall): Promise<AnyGroupRequest> {
+export async function anyGroupRequest(call: RouteCall, find = findBoundGroup): Promise<AnyGroupRequest> {
   const { c, known } = call;
   const { group } = splitPath(c.req.path);
   if (!/%2f/i.test(group)) {
@@ -60,7 +60,7 @@ async function anyGroupRequest(call: RouteCall): Promise<AnyGroupRequest> {
   const request = c.req.raw;
   const parameters = new Parameters(request, known);
   const options = { timeoutMs: timeoutMsOf(parameters), keepAlive: keepAliveOf(c), writes: writesOf(request) };
-  const { target, ...named } = await findBoundGroup(c.env, decodeName(group), callerOf(request), options);
+  const { target, ...named } = await find(c.env, decodeName(group), callerOf(request), options);
   return { ...named, c, request, parameters, target: { ...target, memory: enterRequest(request, target.timeoutMs) } };
 }
 
@@ -84,19 +84,29 @@ export function requireOperator(access: Access | undefined): void {
  *
  * @throws `forbidden`, `group_not_found` or `group_deleted`
  */
-export async function findBoundGroup(
+export async function findBoundGroup(...address: BoundAddress): Promise<NamedGroup> {
+  return await requireBoundGroup(await addressBoundGroup(...address));
+}
+
+type BoundAddress = typeof addressBoundGroup extends (...address: infer Address) => unknown ? Address : never;
+
+/** The same without a call, so the group may not exist. A call for a status starts a node, which may then migrate. */
+export async function addressBoundGroup(
   env: Env,
   name: string,
   access: Access | undefined,
   { timeoutMs, keepAlive, writes }: Pick<Target, "keepAlive" | "writes"> & { readonly timeoutMs?: number | undefined },
 ): Promise<NamedGroup> {
   requireOperator(access);
-  const slash = name.indexOf("/");
-  const [binding, own] = [name.slice(0, slash), name.slice(slash + 1)];
+  const [binding, own] = splitName(name);
   const nodeEnv = groupEnvironment(await replicatedNamespace(env, binding), env);
   const group = isHashedName(own) ? own : await groupOf(own);
   const target = groupTarget(nodeEnv, group, timeoutMs, keepAlive, undefined, writes);
-  const cluster = clientOf(target);
+  return { name, kind: null, cluster: clientOf(target), target };
+}
+
+export async function requireBoundGroup({ name, cluster, target }: NamedGroup): Promise<NamedGroup> {
+  const [binding, own] = splitName(name);
   const { state, kind } = await cluster.lookUp(target);
   if (state === "deleted") throw groupDeleted();
   if (state === "unused") {
@@ -108,6 +118,11 @@ export async function findBoundGroup(
     throw new ApiError("invalid_group", `${binding} has the nodes of the store. Name the group without its binding.`);
   }
   return { name, kind, cluster, target: kind === "object" ? { ...target, machine: "class" } : target };
+}
+
+function splitName(name: string): readonly [binding: string, own: string] {
+  const slash = name.indexOf("/");
+  return [name.slice(0, slash), name.slice(slash + 1)];
 }
 
 /** An ordinary Durable Object would be started by a call for a node, so a binding must be known to be replicated. */

@@ -101,6 +101,9 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
   // A read begins at its first page, or in the present. The root of a tree has the empty prefix.
   ["start end cursor after delimiter from events revision limit pageSize maxEntries", [undefined, null, ""]],
   ["prefix", [""]],
+  // A filter can look for the empty text, in a column with the empty name.
+  ["column value", [""]],
+  ["operator value_bytes", [undefined]],
   // The default is the careful choice, or the usual one.
   ["existing effects epoch cost overlap format part source_revision lease_ttl time name", [undefined, null]],
   // Programs pass an optional TTL on. Null is the `lease` of an entry without one, and the revision of a missing key.

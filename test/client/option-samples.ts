@@ -197,6 +197,14 @@ const ofAdmin: Table<RaftAdmin> = {
   getObject: [["ROOM", "a"], call],
   backUpObject: [["ROOM", "a"], call],
   restoreObject: [["ROOM", "a"], { ...call, backup: "b", time, effects: "send" }],
+  listTables: [[], { ...call, node: "n1" }],
+  listRows: [
+    ["t"],
+    { ...call, node: "n1", column: "a", operator: "<", value: "1", after: "a", limit: 1, value_bytes: 9 },
+    { column: "a", value: "1" },
+  ],
+  dump: [[], { ...call, node: "n1" }],
+  dumpBackup: [["ROOM", "a"], { ...call, backup: "b", time }],
   request: [["leases"], { ...call, method: "GET", query: {}, headers: {}, body: undefined }],
 };
 

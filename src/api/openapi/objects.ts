@@ -22,6 +22,7 @@ import {
   boolean,
   whole,
 } from "./schema.ts";
+import { dumpAnswers } from "./tables.ts";
 
 const address = {
   name: described(
@@ -71,6 +72,10 @@ const leftBehind = described(
   "The objects whose newest data is in an earlier deployment, with the first 100 of them.",
 );
 const query = { name: textThat("The object's name."), group: textThat("Its group, in place of the name.") };
+const backupChoice = {
+  backup: textThat("The id of a backup. Default: the newest that no restore has made."),
+  time: textThat("Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970."),
+};
 const bucketErrors = ["not_found", "misconfigured", "unavailable", "overloaded"] as const;
 const errors = [...bucketErrors, "invalid_group", "invalid_body", "no_leader", "timeout", "node_unreachable"] as const;
 
@@ -140,6 +145,13 @@ export const objectsDescription: ResourceDescription = {
       answers: ok("The object.", "ReplicatedObject"),
       errors,
     },
+    "GET /v1/objects/{class}/dump": {
+      id: "dumpBackup",
+      summary: "Streams a backup as SQL.",
+      query: { ...query, ...backupChoice },
+      answers: dumpAnswers,
+      errors: [...errors, "read_failed"],
+    },
     "POST /v1/objects/{class}/backups": {
       id: "backUpObject",
       summary: "Backs up an object now.",
@@ -154,8 +166,7 @@ export const objectsDescription: ResourceDescription = {
         "A backup of an earlier version is migrated. A refused restore changes nothing. To undo the restore, pass the id of the response's `saved` as `backup`.",
       query: {
         ...query,
-        backup: textThat("The id of a backup. Default: the newest that no restore has made."),
-        time: textThat("Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970."),
+        ...backupChoice,
         effects: described(
           oneOf("send", "drop"),
           "What becomes of the effects that were pending in the backup. Without it, `effects_pending` lists them.",

@@ -102,7 +102,7 @@ function targetOf(className: string, name: string | undefined, command: Command)
   return { ...contextOf(command), className, object, options: { timeoutMs: timeout } };
 }
 
-function parseTime(text: string): string {
+export function parseTime(text: string): string {
   const time = timeIn(text);
   if (time === undefined) throw new CliError("--time takes a time such as 2030-01-31T18:00:00Z.", exitCode.usage);
   return time;

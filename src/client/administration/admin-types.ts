@@ -5,4 +5,5 @@ export type * from "./types/groups.ts";
 export type * from "./types/health.ts";
 export type * from "./types/objects.ts";
 export type * from "./types/requests.ts";
+export type * from "./types/tables.ts";
 export type * from "./types/tokens.ts";

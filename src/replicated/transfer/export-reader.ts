@@ -1,7 +1,8 @@
 /** Reads the source of a restore as often as needed, because a Worker has no space for a copy of it. */
 
 import { Backoff } from "../../support/time.ts";
-import { decodeExport, type ExportHeader } from "./export-format.ts";
+import { decodeExport } from "./export-format.ts";
+import type { ExportHeader } from "./export-pages.ts";
 import type { Page } from "./table-pages.ts";
 
 /** The bytes of an export, or a function that returns a new stream of the same bytes each time. */

@@ -56,6 +56,7 @@ const otherCommands = {
     "compaction",
     "restore --abandon",
   ],
+  "reads tables, which the store does not show": ["tables", "rows", "dump"],
   "uses keys of its own": ["bench", "check"],
   "acts on this machine": ["init", "add", "dev", "grpc-proxy", "login", "logout", "completion", "complete"],
   "selects another source for the same path": [
