@@ -14,6 +14,7 @@ import { GroupsView } from "./groups.tsx";
 import { hasStage } from "./live/stage.ts";
 import { LiveView } from "./live/view.tsx";
 import { useLoaded } from "./loading.ts";
+import { TablesView } from "./objects/tables.tsx";
 import { ObjectsView } from "./objects/view.tsx";
 import { Overview } from "./overview.tsx";
 import { type Route, useRoute } from "./route.ts";
@@ -90,7 +91,11 @@ function View({ session, route, isLive }: ViewOptions): VNode | null {
     case "groups":
       return <GroupsView session={session} />;
     case "objects":
-      return <ObjectsView session={session} route={route} />;
+      return route.parameters.has("data") ? (
+        <TablesView session={session} route={route} />
+      ) : (
+        <ObjectsView session={session} route={route} />
+      );
     case "tokens":
       return <TokensView session={session} />;
     default:

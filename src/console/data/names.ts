@@ -23,8 +23,11 @@ export function bytesOfName(name: string): Uint8Array {
 
 /** How the page shows a name: control characters are visible. */
 export function shownName(name: string): string {
-  if (name.startsWith(hexMark)) return `0x${name.slice(hexMark.length)}`;
-  return name.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
+  return name.startsWith(hexMark) ? `0x${name.slice(hexMark.length)}` : shownText(name);
+}
+
+export function shownText(text: string): string {
+  return text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
     return `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`;
   });
 }

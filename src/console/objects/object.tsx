@@ -56,7 +56,14 @@ export function ObjectView({ session, className, object }: Options): VNode {
           <h1 ref={heading} tabIndex={-1}>
             {state === undefined ? shownName(asked) : labelOf(state)}
           </h1>
-          <Button onClick={reload}>Refresh</Button>
+          <div class="actions">
+            {state?.state === "present" && (
+              <a class="button" href={linkTo("objects", { data: `${className}/${state.name ?? state.group}` })}>
+                Tables
+              </a>
+            )}
+            <Button onClick={reload}>Refresh</Button>
+          </div>
         </div>
         <Problem error={error} />
         {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
