@@ -1,8 +1,8 @@
-/** Handles the cron triggers of a Worker that has the store or replicated classes. */
+/** Handles the cron triggers of a Worker that has the store, replicated classes or state machines. */
 
-import { announceHealth, finishDeletions, registerUnlisted } from "./app.ts";
+import { announceHealth, finishDeletions, registerUnlisted, runsStore } from "./app.ts";
 import { runBackups as runGroupBackups } from "./backup/archive/schedule.ts";
-import { type Env, hasStore } from "./env.ts";
+import type { Env } from "./env.ts";
 import { runObjectBackups } from "./objects/schedule.ts";
 
 /**
@@ -13,12 +13,13 @@ import { runObjectBackups } from "./objects/schedule.ts";
  */
 export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) => {
   const firedMs = Date.now();
-  if (hasStore(env)) {
+  const hasStore = await runsStore(env);
+  if (hasStore) {
     // The next trigger tries again.
     await finishDeletions(env).catch(() => undefined);
     await registerUnlisted(env).catch(() => undefined);
   }
-  const backups = backUpPlan(env, firedMs);
+  const backups = backUpPlan(env, firedMs, hasStore);
   // In an outage each backup waits for its timeout, and the platform may end the trigger before the last one.
   await settledOrLate(backups, maxBackupWaitMs);
   await finishAll([backups, announceHealth(env)]);
@@ -28,12 +29,12 @@ export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) =>
  * Backs up what has changed in the system group, and in the groups and classes of `RAFT_BACKUP_PLAN`. Throws an `Error` that names the
  * backups that have failed, so that the platform shows the trigger as failed.
  */
-export function runBackups(env: Env): Promise<void> {
-  return backUpPlan(env, Date.now());
+export async function runBackups(env: Env): Promise<void> {
+  await backUpPlan(env, Date.now(), await runsStore(env));
 }
 
-async function backUpPlan(env: Env, firedMs: number): Promise<void> {
-  const ofGroups = hasStore(env) ? runGroupBackups(env) : Promise.resolve();
+async function backUpPlan(env: Env, firedMs: number, hasStore: boolean): Promise<void> {
+  const ofGroups = hasStore ? runGroupBackups(env) : Promise.resolve();
   // The backups of groups and those of replicated objects each need all connections of the trigger, so the groups go
   // first. But slow groups must not take all of its time, so the objects wait for `maxHeadStartMs` at most.
   const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));

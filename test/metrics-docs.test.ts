@@ -15,7 +15,12 @@ const namesIn = (text: string, pattern: RegExp): string[] =>
 function servedMetrics(): string[] {
   const driver = { raft: new TestNode().raft, replica: {}, subscriptions: {} };
   const ofNode = new NodeMetrics().text({}, { driver, store: {} } as MetricsSource);
-  const ofDeployment = deploymentMetrics({ groups: [], findings: [] } as Partial<Survey> as Survey, new Map(), [], {});
+  const ofDeployment = deploymentMetrics(
+    { groups: [], findings: [], classes: [] } as Partial<Survey> as Survey,
+    new Map(),
+    [],
+    {},
+  );
   const sources = tree.filter(({ path }) => path.startsWith("src/"));
   return [
     ...namesIn(ofNode + ofDeployment, /^# TYPE durable_raft_(\w+)/gm),

@@ -12,12 +12,29 @@ groups:
           description: Check the address, the token, and the status of Cloudflare.
 
       - alert: DurableRaftUnavailable
-        expr: durable_raft_group_available == 0
+        expr: durable_raft_group_available == 0 unless on (job, instance, group) durable_raft_finding{code="start_failed"}
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: The group {{ $labels.group }} has no leader or no majority, so writes wait.
           description: Run `raftctl status --group {{ $labels.group }}`. Use `raftctl recover` only if the majority is permanently lost.
+
+      - alert: DurableRaftStartFails
+        expr: durable_raft_finding{code="start_failed"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The code of the group {{ $labels.group }} does not start or migrate, so its calls fail.
+          description: Run `raftctl status --all`, which prints the exception. Deploy corrected code, or roll back.
+
+      - alert: DurableRaftManyGroupsFail
+        # The other metrics name up to 50 groups of a binding.
+        expr: sum by (job, instance, binding) (durable_raft_class_groups_failing) > 50
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: More than 50 groups of {{ $labels.binding }} fail.
+          description: Run `raftctl status --all`, which lists them.
 
       - alert: DurableRaftStoreFull
         # A store with some space left refuses large writes.
@@ -97,7 +114,7 @@ groups:
           description: Run `raftctl backup --group {{ $labels.group }}`, which prints the reason, and check the cron trigger.
 
       - alert: DurableRaftNeedsAttention
-        expr: durable_raft_finding{code=~"node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|maintenance|misconfigured|monitor_down|groups_unchecked"}
+        expr: durable_raft_finding{code=~"calls_failed|node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|maintenance|misconfigured|monitor_down|groups_unchecked"}
         for: 1h
         labels: { severity: warning }
         annotations:

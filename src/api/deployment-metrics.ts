@@ -7,7 +7,8 @@
  */
 
 import { healthLevels } from "../cluster/health/findings.ts";
-import type { NodeSummary, Survey, SurveyedGroup } from "../cluster/health/survey.ts";
+import type { Survey } from "../cluster/health/survey.ts";
+import type { NodeSummary, SurveyedGroup } from "../cluster/health/survey-steps.ts";
 import type { RequestCount, Troubles } from "../protocol/monitor.ts";
 import { mergeExpositions, metricFamily, type Sample } from "./exposition.ts";
 
@@ -38,7 +39,7 @@ const ofSummaries: Gauges<NodeSummary> = {
 
 /** @param texts the metrics of the nodes that are awake, by `group/node` */
 export function deploymentMetrics(
-  { groups, findings }: Survey,
+  { groups, findings, classes }: Survey,
   texts: ReadonlyMap<string, string>,
   counts: readonly RequestCount[],
   troubles: Troubles["counts"],
@@ -56,12 +57,18 @@ export function deploymentMetrics(
     version === undefined ? [] : [[{ ...labels, version }, 1]],
   );
   const requests = counts.map(({ group, status, token, count }): Sample => [{ group, status, token }, count]);
+  const sizes = classes.map(({ binding, groups: count }): Sample => [{ binding }, count]);
+  const faults = classes.flatMap(({ binding, faults: all }) =>
+    Object.entries(all).map(([code, count]): Sample => [{ binding, code }, count]),
+  );
   return mergeExpositions([
     ...gaugesOf(
       ofGroups,
       groups.map((one) => [{ group: one.group }, one]),
     ),
     metricFamily("finding", "1 for each kind of problem that a group has, by code and level.", found),
+    metricFamily("class_groups", "The known objects or state machines of a binding.", sizes),
+    metricFamily("class_groups_failing", "Those of them that have a finding, by its code.", faults),
     metricFamily("node_up", "Whether the node answered when it was last asked.", up),
     metricFamily("node_info", "1 for the version that the node runs.", versions),
     metricFamily("http_requests_total", "Requests to the API, by group, status and token.", requests),

@@ -15,6 +15,7 @@ import { GroupLimits } from "./group-limits.tsx";
 import { matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";
+import { RegisteredGroups } from "./registered-groups.tsx";
 import { linkTo } from "./route.ts";
 import { defaultGroup } from "./rights.ts";
 import type { Session } from "./session.ts";
@@ -106,6 +107,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
           <Button onClick={() => setCursors([...cursors, page.value?.cursor ?? ""])}>Next</Button>
         )}
       </div>
+      <RegisteredGroups session={session} />
       {dialog === "new" && <NewGroup session={session} done={reload} close={() => setDialog(null)} />}
       {dialog !== null && dialog !== "new" && "limits" in dialog && (
         <GroupLimits session={session} group={dialog.limits} close={() => setDialog(null)} />

@@ -75,6 +75,8 @@ export type MonitorCall =
   | { readonly kind: "list"; readonly limit: number }
   /** Returns `backup` and `backupFailed` of all groups. */
   | { readonly kind: "backups" }
+  /** Returns `announced` of all groups that have it. */
+  | { readonly kind: "announced" }
   /** Replaces the given notes, and deletes all notes of the `deleted` groups. */
   | { readonly kind: "write"; readonly notes: readonly GroupNotes[]; readonly deleted?: readonly string[] }
   /** Raises `wakes`. Called by a node that was idle when a survey saw it, and by the Worker when a group does not serve it. */

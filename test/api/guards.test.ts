@@ -5,6 +5,7 @@ import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/access/target.ts";
 import { type Env, systemGroup } from "../../src/env.ts";
+import { monitorObject } from "../../src/protocol/monitor.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { faults } from "../cluster/faults.ts";
@@ -140,7 +141,9 @@ describe("the system group", () => {
     system.faults.set("n3", faults.throwing);
     expect((await deployment.call("GET /readyz")).status).toBe(200);
     expect(await metrics()).toEqual(['durable_raft_system_node_up{node="n3"} 0', "durable_raft_system_ready 1"]);
-    expect(deployment.nodes.requests.filter(({ group }) => group === systemGroup)).toEqual([]);
+    const ofSystem = deployment.nodes.requests.filter(({ group }) => group === systemGroup);
+    // The question for the class's kind starts no node.
+    expect(ofSystem.filter(({ path }) => path !== monitorObject.path)).toEqual([]);
     system.faults.set("n2", faults.throwing);
     system.elect(null);
     const { status, body } = await deployment.call("GET /readyz?timeout=200ms");

@@ -156,6 +156,7 @@ const ofAdmin: Table<RaftAdmin> = {
   deleteGroup: [["old"], { ...write, epoch: 1 }],
   status: [[], call],
   health: [[], { ...call, fresh: true }],
+  listRegisteredGroups: [[], { ...call, after: "ROOM/a", limit: 1, failing: true }],
   ready: [[], call],
   metrics: [[], call],
   listMembers: [[], call],

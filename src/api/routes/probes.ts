@@ -14,13 +14,13 @@ import { defaultGroup, systemTarget, type Target } from "../../cluster/access/ta
 import { plainResource, resource } from "./resource.ts";
 
 export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];
-export const probeRoutes = [resource("/readyz", { GET: readiness }), resource("/metrics", { GET: scrape })];
+export const probeRoutes = [resource("/metrics", { GET: scrape })];
 
 /**
  * Whether the path names no group. Such a probe covers the whole deployment, and so also checks the system group, which
  * stores the tokens and the list of groups.
  */
-const isOfDeployment = (c: ApiContext): boolean => !c.req.path.startsWith("/v1/groups/");
+export const isOfDeployment = (c: ApiContext): boolean => !c.req.path.startsWith("/v1/groups/");
 
 /** Needs no token and accepts any parameters, because probes may add some. */
 function liveness({ c, cluster }: RouteCall): Response {
@@ -29,8 +29,8 @@ function liveness({ c, cluster }: RouteCall): Response {
   return jsonResponse(200, { status: "ok" }, isKnown ? cluster.lastPosition(defaultGroup) : undefined);
 }
 
-/** A group is ready if its leader serves a linearizable read. Each token may read the status. */
-async function readiness(request: GroupRequest): Promise<Response> {
+/** A group of the store is ready if its leader serves a linearizable read. Each token may read the status. */
+export async function storeReadiness(request: GroupRequest): Promise<Response> {
   const { c, cluster } = request;
   const { env, timeoutMs, keepAlive } = request.target;
   const system = isOfDeployment(c) ? requireSystemGroup(cluster, systemTarget(env, timeoutMs, keepAlive)) : undefined;

@@ -3,7 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import manifest from "../../../package.json" with { type: "json" };
-import { type RaftAdmin, RaftError } from "../../client/index.ts";
+import { type DeploymentHealth, type RaftAdmin, RaftError } from "../../client/index.ts";
 import { isBoundName } from "../../support/group-name.ts";
 import type { Connection } from "../connection.ts";
 import { contextOf } from "../context.ts";
@@ -15,7 +15,7 @@ import { visible } from "../terminal/visible.ts";
 const parts: Readonly<Record<string, (admin: RaftAdmin, timeoutMs: number) => Promise<unknown>>> = {
   worker: async (admin, timeoutMs): Promise<unknown> =>
     await (await admin.request("/v1/deployment/report", { signal: AbortSignal.timeout(timeoutMs) })).json(),
-  health: async (admin, timeoutMs) => withoutMessages(await admin.health({ timeoutMs })),
+  health: async (admin, timeoutMs) => withoutMessages(withoutObjectNames(await admin.health({ timeoutMs }))),
   status: async (admin) => withoutMessages(await admin.status()),
   metrics: async (admin) => (await admin.metrics()).split("\n").filter((line) => line.startsWith("durable_raft_")),
 };
@@ -71,13 +71,24 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
   return { ...Object.fromEntries(await Promise.all(asked)), classes };
 }
 
+/** The names of objects are users' data, so only their bindings stay. */
+function withoutObjectNames({ groups, findings, ...rest }: DeploymentHealth): object {
+  const hidden = <One extends { readonly group: string | null }>(one: One): One => {
+    return { ...one, group: one.group?.replace(/\/.*/s, "/*") ?? null };
+  };
+  const shown = groups.filter(({ group, level }) => level !== "ok" || !isBoundName(group));
+  return { ...rest, groups: shown.map(hidden), findings: findings.map(hidden) };
+}
+
 /**
  * Removes all free text from a status. A message there can quote the error of a node, and that error can quote data.
  * The codes beside the messages say what is wrong.
  */
 function withoutMessages(status: object): unknown {
   const isMessage = (name: string, value: unknown): boolean =>
-    typeof value === "string" && name !== "version" && (name === "problem" || /\s/.test(value));
+    typeof value === "string" &&
+    name !== "version" &&
+    (name === "problem" || name === "start_failure" || /\s/.test(value));
   const keep = (name: string, value: unknown): unknown => {
     if ((name === "paused" || name === "failed") && typeof value === "object" && value !== null)
       return { ...value, reason: undefined };

@@ -15,14 +15,18 @@ import { ClusterClient } from "../client/cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
 import { askMonitor } from "../base/monitor.ts";
 import { type Survey, surveyGroups } from "./survey.ts";
-import { boundClasses } from "../objects/classes.ts";
-import type { Registry } from "../objects/registry.ts";
+import { replicatedBindings } from "./bindings.ts";
 
 interface Change {
   /** Empty for the deployment itself. */
   readonly group: string;
   readonly level: HealthLevel;
   readonly findings: readonly Finding[];
+}
+
+interface Announced {
+  readonly group: string;
+  readonly announced: string;
 }
 
 const surveyMs = 60_000;
@@ -43,36 +47,35 @@ export async function announceHealth(env: Env): Promise<void> {
   const url = webhookOf(env);
   if (url === undefined) return;
   const cluster = new ClusterClient();
-  const first = new Set((await findChanges(cluster, env)).map(({ group }) => group));
+  const keeper = await keeperOf(env);
+  const first = new Set((await findChanges(cluster, env, keeper)).map(({ group }) => group));
   if (first.size === 0) return;
   // An election or a deploy is over by then.
   await pause(Math.min(maxConfirmMs, 2 * readTiming(env).electionMaxMs));
-  const changes = (await findChanges(cluster, env)).filter(({ group }) => first.has(group));
+  const changes = (await findChanges(cluster, env, keeper)).filter(({ group }) => first.has(group));
   if (changes.length === 0) return;
   await post(url, changes);
   const notes = changes.map(({ group, findings }) => ({ group, announced: keyOf(findings) }));
-  await askMonitor(env, { kind: "write", notes });
-  await alertRegistry(env)?.putAnnounced(notes[0]?.announced ?? "");
+  // The monitor has no other notes on objects, which would otherwise pile up.
+  const deleted = notes.flatMap(({ group, announced }) => (announced === "" && group.includes("/") ? group : []));
+  if (keeper !== undefined) await askMonitor(keeper, { kind: "write", notes, deleted });
 }
 
 /**
- * A Worker that has only replicated classes and no store has no monitor, and its findings are only about the deployment
- * itself. It keeps the last posted findings in the `Registry` of its first class, in the bucket of the backups. Returns
- * undefined for a Worker with a store.
+ * Returns the environment whose monitor keeps the posted findings. A Worker without `RAFT_NODE` uses that of its first
+ * replicated class.
  */
-function alertRegistry(env: Env): Registry | undefined {
-  return hasStore(env) ? undefined : boundClasses(env)[0]?.registry;
+async function keeperOf(env: Env): Promise<Env | undefined> {
+  return hasStore(env) ? env : (await replicatedBindings(env)).known[0]?.env;
 }
 
-async function findChanges(cluster: ClusterClient, env: Env): Promise<readonly Change[]> {
+async function findChanges(cluster: ClusterClient, env: Env, keeper: Env | undefined): Promise<readonly Change[]> {
   const survey = async (share: Share): Promise<readonly Change[]> => {
     share.hold(maxSurveyBytes);
     const counted = async (groups: number): Promise<void> => share.hold(Math.min(maxSurveyBytes, groups * reportBytes));
     const found = await surveyGroups(cluster, env, { timeoutMs: surveyMs, counted });
-    const told = await alertRegistry(env)
-      ?.announced()
-      .catch(() => undefined);
-    return changesIn(told === undefined ? found : { ...found, announced: new Map([["", told]]) });
+    const told = keeper && (await askMonitor<readonly Announced[]>(keeper, { kind: "announced" }));
+    return changesIn(found, new Map(told?.map(({ group, announced }) => [group, announced])));
   };
   // Requests for health or metrics can use up the memory for surveys. They must not silence the alerts, so this survey
   // runs even if it is refused a share.
@@ -101,10 +104,16 @@ function keyOf(findings: readonly Finding[]): string {
  * Returns the groups whose findings differ from those that were last posted. If the monitor could not say which those
  * were, each finding counts as new.
  */
-function changesIn({ groups, findings, announced }: Survey): readonly Change[] {
-  const all = groups.map(({ group, health }) => ({ group, findings: health.findings }));
-  return [{ group: "", findings }, ...all]
-    .filter((one) => keyOf(one.findings) !== (announced?.get(one.group) ?? ""))
+function changesIn(survey: Survey, announced: ReadonlyMap<string, string>): readonly Change[] {
+  const { groups, findings, hasGaps } = survey;
+  const all = new Map(groups.map(({ group, health }) => [group, health.findings]));
+  // A survey names only some of the objects and state machines that are well.
+  const hasEnded = (group: string): boolean =>
+    !hasGaps && group !== "" && !all.has(group) && (group.includes("/") || !survey.hasStore);
+  const ended = [...announced.keys()].filter(hasEnded);
+  return [["", findings] as const, ...all, ...ended.map((group) => [group, []] as const)]
+    .map(([group, own]) => ({ group, findings: own }))
+    .filter((one) => keyOf(one.findings) !== (announced.get(one.group) ?? ""))
     .map((one) => ({ ...one, level: worstLevel(one.findings) }));
 }
 

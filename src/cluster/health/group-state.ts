@@ -14,6 +14,8 @@ export interface NodeState {
   readonly home_region?: string;
   readonly reachable: boolean;
   readonly reason?: string;
+  /** The exception of its migration, its constructor or its `createStateMachine`. */
+  readonly start_failure?: string | undefined;
   readonly version?: string | undefined;
   readonly role?: string;
   readonly leader?: string | null;
@@ -32,7 +34,7 @@ export interface NodeState {
   readonly [field: string]: unknown;
 }
 
-interface LeaderChange {
+export interface LeaderChange {
   readonly leader: string;
   readonly cause: string;
   readonly transfer_cause?: string;
@@ -99,7 +101,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
   if (!("status" in report)) {
     // The node is unreachable, so only the leader's view of it is known.
     const seen = { match_index: peer?.matchIndex ?? null, last_contact_ms: peer?.lastContactMs ?? null };
-    return { ...node, reachable: false, reason: report.reason, ...seen };
+    return { ...node, reachable: false, reason: report.reason, start_failure: report.startFailure, ...seen };
   }
   const { status } = report;
   const { role, term, log, timing, lease, store, paused, failed, skipped, divergence } = status;
@@ -132,6 +134,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     store: { bytes: store.bytes, limit: store.limit, full: store.isFull, full_in_ms: store.fullInMs },
     paused: paused && { reason: paused.reason, entry: paused.entry, remaining_ms: paused.remainingMs },
     failed: failed && { entry: failed.index, reason: failed.reason },
+    start_failure: status.startup?.failure,
     skipped: skipped?.map(({ index }) => index),
     divergence,
     problem: problemOf(status, peer?.problem),

@@ -1,5 +1,5 @@
 /**
- * Finds the health of all groups, and takes that of an idle one from the monitor.
+ * Finds the health of all groups, and takes that of an idle group of the store from the monitor.
  *
  * `GET /v1/deployment/health` and the alerts call `surveyGroups`. A deployment can have thousands of idle groups, and
  * to ask all their nodes each time would be slow and expensive. So the monitor, one unreplicated object of the
@@ -11,38 +11,31 @@
  * enough, unless the caller wants a fresh one.
  */
 
-import { type Env, hasStore, isIdentifier, systemGroup } from "../../env.ts";
+import { type Env, isIdentifier, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { Deadline } from "../../support/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
-import { ApiError, ignoring, returning } from "../base/errors.ts";
+import { ApiError, returning } from "../base/errors.ts";
 import { directoryKey } from "../members/known-groups.ts";
-import { type GroupReport, maxStatusMs, reportGroup } from "../members/node-status.ts";
+import { type GroupReport, maxStatusMs } from "../members/node-status.ts";
 import { StoreClient } from "../store/store.ts";
 import { defaultGroup, deploymentTarget, systemTarget, type Target } from "../access/target.ts";
-import {
-  type BackupNote,
-  type BackupState,
-  backupStateOf,
-  type GroupIdentity,
-  identityOf,
-  planFindings,
-} from "./backup-age.ts";
-import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
+import { type BackupNote, backupStateOf, type GroupIdentity, identityOf, planFindings } from "./backup-age.ts";
+import { costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { emptyStartFindings } from "./empty-start.ts";
 import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
-import { groupStateOf, type NodeState } from "./group-state.ts";
+import { groupStateOf } from "./group-state.ts";
 import { askMonitor } from "../base/monitor.ts";
 import { settingFindings } from "./setting-warnings.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
+import { type RegistrySurvey, surveyRegistries } from "./registered-groups.ts";
+import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type SurveyedGroup } from "./survey-steps.ts";
 import { classFindings } from "./class-findings.ts";
-
-export type NodeSummary = Pick<NodeState, "id" | "reachable" | "version" | "quiescent" | "store">;
 
 /** What the nodes of a group have said. The monitor keeps it. */
 interface Report extends GroupIdentity {
@@ -64,23 +57,14 @@ interface Notes extends BackupNote {
   readonly group: string;
   readonly wakes?: number;
   readonly report?: Report | undefined;
-  readonly announced?: string;
 }
 
-export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes"> {
-  readonly group: string;
-  /** The time since its nodes were asked. */
-  readonly ageMs: number;
-  readonly backup: BackupState | null;
-  readonly cost: Cost | null;
-}
-
-export interface Survey {
+export interface Survey extends Pick<RegistrySurvey, "classes" | "hasGaps"> {
+  readonly hasStore: boolean;
+  /** All groups of the store, and some of each class. */
   readonly groups: readonly SurveyedGroup[];
   /** The problems of the deployment as a whole. Those of a single group are in its `health`. */
   readonly findings: readonly Finding[];
-  /** The state that was last sent to the alert webhook, by group. Undefined if the monitor does not respond. */
-  readonly announced: ReadonlyMap<string, string> | undefined;
 }
 
 export interface SurveyOptions {
@@ -106,33 +90,37 @@ const maxWaitMs = 15 * 60_000;
  * in the same region, and a node that is down sends no notice.
  */
 const maxOutageAgeMs = 5 * 60_000;
-/**
- * How many groups are asked at a time. The platform queues a request's calls beyond six, and their timeouts would run
- * meanwhile.
- */
-const concurrentGroups = 2;
 /** Limits the memory of a survey. */
 const maxGroups = 5000;
 const pageGroups = 1000;
-/**
- * How long a survey waits for the first election of a new group. A new node starts one within `electionMinMs`, which is
- * 2.5 s in a deployment.
- */
-const maxFirstElectionMs = 4000;
-const firstElectionPauseMs = 400;
 
 export async function surveyGroups(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
-  const [survey, ofClasses] = await Promise.all([
-    hasStore(env)
-      ? surveyStore(cluster, env, options)
-      : { groups: [], findings: settingFindings(env), announced: undefined },
-    classFindings(env),
-  ]);
-  return { ...survey, findings: [...survey.findings, ...ofClasses] };
+  const deadline = new Deadline(options.timeoutMs);
+  const askNodes = async (): Promise<Survey> => {
+    // One after the other, because each needs all six calls of the request.
+    const registered = await surveyRegistries(env, options.timeoutMs / 2, options.isFresh);
+    if (!registered.hasStore) {
+      await options.counted?.(registered.groups.length);
+      return { ...registered, findings: [...registered.findings, ...settingFindings(env)] };
+    }
+    const counted = async (count: number): Promise<void> => await options.counted?.(count + registered.groups.length);
+    const { groups, findings } = await surveyStore(cluster, env, deadline, { ...options, counted });
+    return {
+      ...registered,
+      groups: [...groups, ...registered.groups],
+      findings: [...registered.findings, ...findings],
+    };
+  };
+  const [survey, ofBackups] = await Promise.all([askNodes(), classFindings(env)]);
+  return { ...survey, findings: [...survey.findings, ...ofBackups] };
 }
 
-async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
-  const deadline = new Deadline(options.timeoutMs);
+async function surveyStore(
+  cluster: ClusterClient,
+  env: Env,
+  deadline: Deadline,
+  options: SurveyOptions,
+): Promise<Pick<Survey, "groups" | "findings">> {
   const [stored, listed] = await Promise.all([readNotes(env), listGroups(cluster, env).catch(returning())]);
   const notes = new Map(stored?.map((one) => [one.group, one]));
   // Without the directory, the groups of the last survey remain.
@@ -148,8 +136,8 @@ async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOpti
     [...names]
       .filter((group) => notes.get(group)?.report?.stamp !== stampOf(group) || ageMs(group) >= maxAgeMs)
       .toSorted((one, other) => ageMs(other) - ageMs(one));
-  const askAll = (groups: readonly string[]): ReturnType<typeof askUntil> =>
-    askUntil(deadline, groups, (group) =>
+  const askAll = (groups: readonly string[]): Promise<ReadonlyMap<string, Report | undefined>> =>
+    askGroups(deadline, groups, (group) =>
       ask(cluster, deploymentTarget(env, group), stored === undefined ? null : stampOf(group), options),
     );
   const wasOutage = [...names].some((group) => missesNode(notes.get(group)?.report));
@@ -159,7 +147,8 @@ async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOpti
   const due = [...new Set([...first, ...more])];
   const asked = new Map([...known, ...(deadline.remainingMs > 0 ? await askAll(due.slice(first.length)) : [])]);
   const isComplete = !(listed instanceof ApiError) && listed.size < maxGroups;
-  const deleted = isComplete ? [...notes.keys()].filter((group) => !names.has(group) && group !== "") : [];
+  // The other notes are those of the alerts about the deployment, its objects and its state machines.
+  const deleted = isComplete ? [...notes.keys()].filter((group) => !names.has(group) && isIdentifier(group)) : [];
   const written = [...asked].flatMap(([group, report]) => (report === undefined ? [] : [{ group, report }]));
   if (stored !== undefined && written.length + deleted.length > 0) {
     await askMonitor(env, { kind: "write", notes: written, deleted });
@@ -177,7 +166,6 @@ async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOpti
       ...settingFindings(env),
       ...(isComplete ? planFindings(env, [...names]) : []),
     ],
-    announced: stored && new Map(stored.map(({ group, announced = "" }) => [group, announced])),
   };
 }
 
@@ -190,24 +178,6 @@ async function readNotes(env: Env): Promise<readonly Notes[] | undefined> {
   // The rest is room for the notes of deleted groups.
   const stored = await askMonitor<readonly Notes[]>(env, { kind: "list", limit: maxGroups + pageGroups });
   return stored?.map((notes) => (notes.report?.format === format ? notes : { ...notes, report: undefined }));
-}
-
-/** Asks at least one group. A deleted group has no report. */
-async function askUntil(
-  deadline: Deadline,
-  groups: readonly string[],
-  askOne: (group: string) => Promise<Report>,
-): Promise<ReadonlyMap<string, Report | undefined>> {
-  const asked = new Map<string, Report | undefined>();
-  const waiting = groups.values();
-  const askNext = async (): Promise<void> => {
-    for (const group of waiting) {
-      asked.set(group, await askOne(group).catch(ignoring("group_deleted")));
-      if (deadline.remainingMs <= 0) return;
-    }
-  };
-  await Promise.all(Array.from({ length: concurrentGroups }, askNext));
-  return asked;
 }
 
 /** The groups of the directory, each with the revision of its entry. A stale read does not wake the system group. */
@@ -234,17 +204,14 @@ async function ask(
   stamp: string | null,
   { visit }: SurveyOptions,
 ): Promise<Report> {
-  const { report, unheard } = await findUnheardPeers(cluster, target, await reportAfterFirstElection(cluster, target));
+  const { report, unheard } = await findUnheardPeers(cluster, target, await reportAfterStart(cluster, target));
   const state = groupStateOf(report);
   const { quiescent, leader } = state;
   if (!quiescent && report.statuses.length > 0) await visit?.(target);
   const closed = await emptyStartFindings(cluster, target, report);
   // A group can open without waking, if it has only waited for another one.
   const isKept = stamp !== null && quiescent && closed.length === 0 && (await promiseNotices(cluster, target, report));
-  const nodes = state.nodes.map((node): NodeSummary => {
-    const { id, reachable, version, store } = node;
-    return { id, reachable, version, store, ...(reachable && { quiescent: node.quiescent === true }) };
-  });
+  const nodes = state.nodes.map(summaryOf);
   const facts = {
     quiescent,
     leader,
@@ -256,17 +223,6 @@ async function ask(
     usage: usageOf(report.statuses),
   };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
-}
-
-/** A survey may itself have created the nodes. Their first election is no fault. */
-async function reportAfterFirstElection(cluster: ClusterClient, target: Target): Promise<GroupReport> {
-  for (const deadline = new Deadline(maxFirstElectionMs); ; await pause(firstElectionPauseMs)) {
-    const report = await reportGroup(cluster, target);
-    const { nodes, statuses, commitIndex } = report;
-    const isNew =
-      commitIndex === 0 && statuses.length === nodes.length && statuses.every(({ quiescent }) => !quiescent);
-    if (!isNew || deadline.remainingMs <= 0) return report;
-  }
 }
 
 /** Whether all nodes will notify the monitor when they wake. A node that is missing or differs may change without that. */

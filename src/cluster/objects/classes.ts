@@ -35,7 +35,7 @@ const maxRelatives = 50;
  * Returns the Durable Object bindings of the application. A binding does not show whether its class is replicated, so
  * the result includes classes without replication. `RAFT_NODE` is the store's, unless the plan names it as a state machine.
  */
-function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
+export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
   const isOwn = (name: string): boolean => (name === "RAFT_NODE" ? plansClass(env, name) : name !== localObjectBinding);
   return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
     isNamespace(binding) && isOwn(name) ? [[name, binding] as const] : [],

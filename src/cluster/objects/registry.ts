@@ -272,15 +272,6 @@ export class Registry {
     return putText(this.bucket, `${this.folder}run`, JSON.stringify(run)).catch(ignoringLock);
   }
 
-  /** What the webhook was last told, in a Worker that has no store and so no monitor. */
-  announced(): Promise<string | undefined> {
-    return this.read("announced");
-  }
-
-  putAnnounced(findings: string): Promise<void> {
-    return putText(this.bucket, `${this.folder}announced`, JSON.stringify(findings));
-  }
-
   private read<Value>(name: string): Promise<Value | undefined> {
     return callBucket(async () => await (await this.bucket.get(this.folder + name))?.json<Value>());
   }

@@ -15,6 +15,7 @@ import {
   sendAfterMs,
   type Troubles,
 } from "../../protocol/monitor.ts";
+import type { RegistryCall } from "../../protocol/registry.ts";
 import { pause } from "../../support/time.ts";
 import { logAccess } from "../base/log.ts";
 import { ApiError, type ErrorCode } from "../base/errors.ts";
@@ -40,7 +41,7 @@ export function isFailure(error: unknown): error is ApiError {
 }
 
 /** Returns undefined if the monitor does not respond. */
-export type AskMonitor = (env: Target["env"], call: MonitorCall) => Promise<unknown>;
+export type AskMonitor = (env: Target["env"], call: MonitorCall | RegistryCall) => Promise<unknown>;
 
 export class RequestLog {
   private readonly askMonitor: AskMonitor | undefined;

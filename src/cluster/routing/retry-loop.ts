@@ -99,6 +99,7 @@ export class RetryLoop {
    * index on. It is the highest applied index that was known before the first attempt with an unknown outcome.
    */
   private sinceIndex = 0;
+  private isStale = false;
 
   /** The timeout starts here, after the client has sent its body. */
   constructor(nodes: NodeClient, target: Target, call: LeaderCall) {
@@ -167,6 +168,15 @@ export class RetryLoop {
   end(error?: unknown): void {
     const { path, trace } = this.call;
     if (trace === undefined) this.nodes.log.ended(this.target, callNames[path] ?? "admin", this.trace, error);
+    // A stale read succeeds without a majority.
+    if (error === undefined && this.isStale) return;
+    this.nodes.failures.ended(this.target, error, () => this.hasMajority());
+  }
+
+  /** Whether the voters that have not been silent during this request are a majority. */
+  private hasMajority(): boolean {
+    const silent = this.nodes.silentMembers(this.target, this.trace.startMs);
+    return holdsForMajority(this.nodes.members(this.target), (member) => !silent.includes(member));
   }
 
   /** Throws unless the request goes on. */
@@ -180,6 +190,7 @@ export class RetryLoop {
     const { target, kind, state, attemptMs } = this;
     const { path, body, areLines = false, omitsResults = false, bounds = {} } = this.call;
     if (attemptMs <= 0) throw this.exhausted();
+    this.isStale = consistency === "stale" && !isProposal(path);
     const minEpoch = target.access?.epochs?.get(target.group);
     const details = { areLines, omitsResults, bounds, from: this.nodes.locationFor(target), minEpoch };
     const call = Object.assign(nodeCall(target, path, body, attemptMs, consistency), details);
@@ -243,9 +254,8 @@ export class RetryLoop {
   private silence(): string {
     const silent = this.nodes.silentMembers(this.target, this.trace.startMs);
     if (this.state.failure !== "no_leader" || silent.length === 0) return "";
-    const hasMajority = holdsForMajority(this.nodes.members(this.target), (member) => !silent.includes(member));
     const ids = silent.map(({ id }) => id).join(", ");
-    return ` There is no response from ${ids}${hasMajority ? "" : ", and the other voters are not a majority"}.`;
+    return ` There is no response from ${ids}${this.hasMajority() ? "" : ", and the other voters are not a majority"}.`;
   }
 
   private finalError({ code, message, facts }: FinalError): ApiError {

@@ -45,6 +45,8 @@ export class MonitorStore {
         return this.read("ORDER BY coalesce(report, announced) IS NULL LIMIT ?", [call.limit]);
       case "backups":
         return this.read("WHERE coalesce(backup, backupFailed) IS NOT NULL", [], ["backup", "backupFailed"]);
+      case "announced":
+        return this.read("WHERE announced IS NOT NULL", [], ["announced"]);
       case "write":
         for (const notes of call.notes) this.write(notes);
         for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM monitor_groups WHERE name = ?", group);

@@ -8,9 +8,12 @@
 
 import { Waiters } from "../../cluster/routing/waiters.ts";
 import type { Target } from "../../cluster/access/target.ts";
+import { announceClass } from "../../node/transport/monitor-calls.ts";
 import { objectName } from "../../protocol/calls.ts";
+import { monitorObject } from "../../protocol/monitor.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
+import { workerEnv } from "../base/runtime.ts";
 import { namespaceOf, probe } from "../calls/fan-out.ts";
 import { clientOf } from "../calls/object-calls.ts";
 
@@ -52,6 +55,9 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
     const reason = await sharedFailureOf(target);
     if (reason !== null && !hasAnswered()) {
       failure = new Error(`No node of this object starts. ${withoutName.test(reason) ? lostName : reason}`);
+      // The registry of the class may not start either, so it could not announce itself.
+      const registry = namespace.idFromName(objectName(monitorObject.group, monitorObject.node));
+      target.keepAlive?.(announceClass(workerEnv, registry).catch(() => undefined));
       reject(failure);
     }
   };

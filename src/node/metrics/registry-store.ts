@@ -1,0 +1,155 @@
+/** The storage of a class's registry: one row for each group, with its fault if it has one. */
+
+import type { GroupKind } from "../../protocol/calls.ts";
+import {
+  type CheckResult,
+  type ClassDescription,
+  type Fault,
+  type RegisteredGroup,
+  type RegistryCall,
+  type RegistryReport,
+  type RegistrySummary,
+} from "../../protocol/registry.ts";
+import type { Sql } from "../../state-machine.ts";
+
+/** A registry announces itself again after this time, in case the monitor of `RAFT_NODE` is new or has lost its storage. */
+const announceEveryMs = 3_600_000;
+const announcedPrefix = "class ";
+
+export class RegistryStore {
+  private readonly sql: Sql;
+  private readonly kind: GroupKind;
+
+  constructor(sql: Sql, kind: GroupKind) {
+    this.sql = sql;
+    this.kind = kind;
+    sql.exec("CREATE TABLE IF NOT EXISTS registry_facts (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID");
+    sql.exec("CREATE TABLE IF NOT EXISTS registry_groups (name TEXT PRIMARY KEY) WITHOUT ROWID");
+    sql.exec(`CREATE TABLE IF NOT EXISTS registry_faults (
+      name TEXT PRIMARY KEY, fault TEXT NOT NULL, checked_ms INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID`);
+  }
+
+  /** Undefined for a call that is not one of the registry's. */
+  answer(call: RegistryCall | undefined): unknown {
+    switch (call?.kind) {
+      case "reports":
+        for (const report of call.reports) this.add(report);
+        return this.sql.exec("SELECT 1 FROM registry_faults LIMIT 1").toArray().length > 0;
+      case "describe":
+        return this.describe();
+      case "announce":
+        this.setFact(announcedPrefix + call.id, 1);
+        return null;
+      case "summary":
+        for (const result of call.results ?? []) this.checked(result);
+        return this.summary(call.named, call.due);
+      case "groups":
+        return this.select(
+          `SELECT name, json_remove(fault, '$.seen') AS fault FROM ${call.onlyFaults ? "registry_faults" : allGroups}
+            WHERE name > ? ORDER BY name LIMIT ?`,
+          call.after,
+          call.limit,
+        );
+      default:
+        return undefined;
+    }
+  }
+
+  get mustAnnounce(): boolean {
+    return Date.now() - this.fact("announcedMs") >= announceEveryMs;
+  }
+
+  announced(): void {
+    this.setFact("announcedMs", Date.now());
+  }
+
+  private describe(): ClassDescription {
+    const rows = this.sql.exec<{ name: string }>("SELECT name FROM registry_facts WHERE name GLOB 'class *'");
+    const announced = Array.from(rows, ({ name }) => name.slice(announcedPrefix.length));
+    return { kind: this.fact("hasStore") === 1 ? "store" : this.kind, announced };
+  }
+
+  private add(report: RegistryReport): void {
+    const { group } = report;
+    if (report.state === "deleted") return this.remove(group);
+    // A class of the user's own can run the store's machine, whose groups are in the store's directory.
+    if (report.state === "served" && report.kind === "store") return this.setFact("hasStore", 1);
+    const isNew = this.sql.exec("INSERT OR IGNORE INTO registry_groups VALUES (?) RETURNING 1", group).toArray();
+    if (isNew.length > 0) this.setFact("groups", this.fact("groups") + 1);
+    const known = this.faultOf(group);
+    if (report.state === "served") {
+      if (known !== undefined && report.step > (known.step ?? -1)) this.endFault(group);
+      return;
+    }
+    const common = { sinceMs: known?.sinceMs ?? Date.now(), reports: (known?.reports ?? 0) + 1 };
+    if (report.state === "suspect") return this.setFault(group, { code: report.code, ...known, ...common });
+    this.setFault(group, { code: report.state, step: report.step, text: report.text, ...common });
+  }
+
+  private checked({ group, reports, outcome }: CheckResult): void {
+    const known = this.faultOf(group);
+    if (known === undefined) return;
+    this.sql.exec("UPDATE registry_faults SET checked_ms = ? WHERE name = ?", Date.now(), group);
+    if (typeof outcome === "object") this.setFault(group, { ...known, ...outcome });
+    else if (known.reports !== reports) return;
+    else if (outcome === "deleted") this.remove(group);
+    else this.endFault(group);
+  }
+
+  private summary(named: number, due: number): RegistrySummary {
+    const counts = this.sql.exec<{ code: string; count: number }>(
+      "SELECT fault ->> 'code' AS code, count(*) AS count FROM registry_faults GROUP BY 1",
+    );
+    const faults = Object.fromEntries(Array.from(counts, ({ code, count }) => [code, count]));
+    const unwell = this.select("SELECT * FROM registry_faults ORDER BY fault ->> 'sinceMs', name LIMIT ?", named);
+    const others = `SELECT * FROM ${allGroups} WHERE fault IS NULL ORDER BY name LIMIT ?`;
+    return {
+      kind: this.kind,
+      groups: this.fact("groups"),
+      faults,
+      named: [...unwell, ...this.select(others, named - unwell.length)],
+      due: this.select("SELECT * FROM registry_faults ORDER BY checked_ms, fault ->> 'sinceMs', name LIMIT ?", due),
+    };
+  }
+
+  private select(statement: string, ...values: (string | number)[]): RegisteredGroup[] {
+    const rows = this.sql.exec<{ name: string; fault: string | null }>(statement, ...values);
+    // Only `setFault` writes this JSON.
+    return Array.from(rows, ({ name: group, fault }) =>
+      fault === null ? { group } : { group, fault: JSON.parse(fault) as Fault },
+    );
+  }
+
+  private faultOf(group: string): Fault | undefined {
+    return this.select("SELECT * FROM registry_faults WHERE name = ?", group)[0]?.fault;
+  }
+
+  private setFault(group: string, fault: Fault): void {
+    this.sql.exec(
+      "INSERT INTO registry_faults (name, fault) VALUES (?, ?) ON CONFLICT DO UPDATE SET fault = excluded.fault",
+      group,
+      JSON.stringify(fault),
+    );
+  }
+
+  private endFault(group: string): void {
+    this.sql.exec("DELETE FROM registry_faults WHERE name = ?", group);
+  }
+
+  private remove(group: string): void {
+    this.endFault(group);
+    const removed = this.sql.exec("DELETE FROM registry_groups WHERE name = ? RETURNING 1", group).toArray();
+    if (removed.length > 0) this.setFact("groups", this.fact("groups") - 1);
+  }
+
+  private fact(name: string): number {
+    const [row] = this.sql.exec<{ value: number }>("SELECT value FROM registry_facts WHERE name = ?", name).toArray();
+    return row?.value ?? 0;
+  }
+
+  private setFact(name: string, value: number): void {
+    if (this.fact(name) !== value) this.sql.exec("INSERT OR REPLACE INTO registry_facts VALUES (?, ?)", name, value);
+  }
+}
+
+const allGroups = "registry_groups LEFT JOIN registry_faults USING (name)";

@@ -1,0 +1,97 @@
+/**
+ * The calls to the registry of a class, which lists its groups and knows which of them have a fault.
+ *
+ * A Worker can't list the objects of a class, and a health check must not visit them all. So the monitor
+ * (`monitorObject`) in the namespace of each replicated class or state machine is also its registry. Leaders report
+ * there what they know, and callers report the calls that have failed. docs/internals/health.md has the design.
+ */
+
+import type { GroupKind } from "./calls.ts";
+
+/** How far the code of a replicated class has come since its node started. */
+export const startSteps = { tables: 0, instance: 1, running: 2 } as const;
+
+export const maxReportedTextLength = 500;
+/** The most reports in one call. */
+export const maxReports = 500;
+/** While a fault lasts or may be recorded, a reporter repeats its report after this time. */
+export const repeatReportMs = 30_000;
+/** The pauses between the attempts of a report. They end before the platform ends work that outlasts a response. */
+export const reportPausesMs = [2000, 5000, 10_000] as const;
+export const reportTimeoutMs = 2000;
+
+export type FaultCode =
+  | "start_failed"
+  | "no_majority"
+  | "store_full"
+  | "data_disputed"
+  | "node_paused"
+  | "calls_failed";
+
+export type RegistryReport = { readonly group: string } & (
+  | /** A leader has served a call. That ends each fault, except a failure of this step or a later one. */
+    { readonly state: "served"; readonly step: number; readonly kind: GroupKind }
+  /** The leader knows why its class does not start. */
+  | { readonly state: "start_failed"; readonly step: number; readonly text: string }
+  /** A health check asks the group's nodes before it relies on this. */
+  | { readonly state: "suspect"; readonly code: FaultCode }
+  | { readonly state: "deleted" }
+);
+
+export interface Fault {
+  /** The code of a finding. */
+  readonly code: string;
+  readonly sinceMs: number;
+  /** Changes with each report, so that a check does not end a fault that was reported after it began. */
+  readonly reports: number;
+  /** For a class that does not start, the step and its exception. */
+  readonly step?: number;
+  readonly text?: string;
+  /** What the last check has found at the nodes. The registry does not interpret it. */
+  readonly seen?: unknown;
+}
+
+export interface RegisteredGroup {
+  readonly group: string;
+  readonly fault?: Fault;
+}
+
+export interface RegistrySummary {
+  readonly kind: GroupKind;
+  readonly groups: number;
+  /** The number of groups with a fault, by its code. */
+  readonly faults: Readonly<Record<string, number>>;
+  /** Those whose faults are the oldest, and then others by name. */
+  readonly named: readonly RegisteredGroup[];
+  /** The groups with a fault whose last check is the oldest. */
+  readonly due: readonly RegisteredGroup[];
+}
+
+export interface ClassDescription {
+  readonly kind: GroupKind;
+  /** The ids of the registries that have announced themselves. Only the monitor of `RAFT_NODE` has any. */
+  readonly announced: readonly string[];
+}
+
+export interface CheckResult {
+  readonly group: string;
+  readonly reports: number;
+  readonly outcome: "well" | "deleted" | { readonly code: string; readonly seen: unknown };
+}
+
+export type RegistryCall =
+  /** Returns whether any group has a fault. */
+  | { readonly kind: "reports"; readonly reports: readonly RegistryReport[] }
+  /** Returns a `ClassDescription`. Each object of the class knows the `kind`, and answers this call without a node. */
+  | { readonly kind: "describe" }
+  /** Records that the namespace whose registry has this id is replicated. */
+  | { readonly kind: "announce"; readonly id: string }
+  /** Stores the results, and returns a `RegistrySummary`. */
+  | {
+      readonly kind: "summary";
+      readonly named: number;
+      readonly due: number;
+      readonly results?: readonly CheckResult[];
+    }
+  /** Returns `RegisteredGroup`s by name, without `seen`. */
+  | { readonly kind: "groups"; readonly after: string; readonly limit: number; readonly onlyFaults: boolean };

@@ -1,0 +1,143 @@
+/** A Worker without the store and without a bucket, whose books are replicated objects or state machines. */
+
+import { createApp } from "../../../src/app.ts";
+import type { DeploymentHealth, RegisteredGroupPage } from "../../../src/client/index.ts";
+import type { Env } from "../../../src/env.ts";
+import { exactlyOnce, raftGroup, replicas, Replicated } from "../../../src/index.ts";
+import { scheduled } from "../../../src/scheduled.ts";
+import { Invocation } from "../../system/invocation.ts";
+import { Actor } from "../../system/timeline.ts";
+import { encode, type NodeClass, nodeClassOf } from "../machines/scene.ts";
+import { placesOf } from "../map.ts";
+import { usualSettings, World } from "../world.ts";
+
+export const registry = "_system/_monitor";
+export type Kind = "object" | "machine";
+export type Release = "sound" | "failing migration" | "failing setup";
+
+function bookClass(release: Release) {
+  return class Book extends Replicated {
+    static override readonly version = release === "failing migration" ? 2 : 1;
+
+    constructor(...args: ConstructorParameters<typeof Replicated>) {
+      super(...args);
+      if (release === "failing setup") void this.ctx.blockConcurrencyWhile(() => Promise.reject(new Error("orderz")));
+    }
+
+    override onCreate(): void {
+      this.sql.exec("CREATE TABLE orders (text)");
+    }
+
+    override onMigrate(): void {
+      this.sql.exec("ALTER TABLE orderz ADD COLUMN fee");
+    }
+
+    place(text: string): void {
+      if (text === "invalid") throw new Error("This order is invalid.");
+      this.sql.exec("INSERT INTO orders VALUES (?)", text);
+    }
+  };
+}
+
+function codeOf(kind: Kind, release: Release): NodeClass {
+  if (kind === "object") return bookClass(release) as never;
+  return nodeClassOf((sql) => {
+    sql.exec("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, text)");
+    if (release !== "sound") sql.exec("ALTER TABLE orderz ADD COLUMN fee");
+    const place = (index: number, text: string): Uint8Array => {
+      if (text === "invalid") throw new Error("This order is invalid.");
+      sql.exec("INSERT INTO orders VALUES (?, ?)", index, text);
+      return encode("");
+    };
+    return exactlyOnce(sql, {
+      tables: ["orders"],
+      apply: (commands) => commands.map(({ index, command }) => place(index, new TextDecoder().decode(command))),
+      query: () => encode(""),
+    });
+  });
+}
+
+/** Each request runs in a new isolate, and passes no `ctx`. */
+export class Books extends World {
+  readonly kind: Kind;
+  readonly bindingName: string;
+  /** The callees of all calls since the last look. */
+  readonly callees: string[] = [];
+  /** Returns the error with which a call fails before it reaches its object. */
+  refuse: (callee: string) => Error | undefined = () => undefined;
+  /** Further bindings of the Worker's isolates. */
+  others: object = {};
+
+  constructor(kind: Kind, { seed = 1, vars = {}, binding = "BOOK" } = {}) {
+    super({ ...usualSettings, seed, nodeClass: codeOf(kind, "sound"), vars });
+    this.timeline.isTracing = false;
+    [this.kind, this.bindingName] = [kind, binding];
+  }
+
+  override envOf(from: string): Env {
+    const { RAFT_NODE: nodes, ...vars } = super.envOf(from);
+    const getByName = nodes.getByName.bind(nodes);
+    nodes.getByName = (name, options) => {
+      this.callees.push(name);
+      const error = this.refuse(name);
+      return error === undefined ? getByName(name, options) : ({ fetch: () => Promise.reject(error) } as never);
+    };
+    // The simulated ids do not let a node find its own binding.
+    const own = this.kind === "machine" && from.includes("/") && { RAFT_NODE: nodes };
+    return { ...vars, ...own, [this.bindingName]: nodes } as unknown as Env;
+  }
+
+  request<Result>(work: (env: Env, books: DurableObjectNamespace) => Promise<Result>): Promise<Result> {
+    const actor = new Actor(this.nameIsolate(placesOf("A")[0]));
+    const env = { ...this.envOf(actor.name), ...this.others };
+    this.timeline.current = actor;
+    return this.timeline.request.run(new Invocation(), work, env, Reflect.get(env, this.bindingName) as never);
+  }
+
+  /** Returns whether the call has succeeded. */
+  place(name: string, text = "order"): Promise<boolean> {
+    return this.request((env, books): Promise<unknown> => {
+      if (this.kind === "machine") return raftGroup(books, name, { env }).propose(text);
+      type Book = InstanceType<ReturnType<typeof bookClass>>;
+      return replicas(books as DurableObjectNamespace<Book>, env)
+        .get(name)
+        .place(text);
+    }).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  release(release: Release): void {
+    this.nodeClass = codeOf(this.kind, release);
+    for (const object of this.objects.values()) Object.assign(object, { nodeClass: this.nodeClass }).restart();
+  }
+
+  stop(...objects: string[]): void {
+    for (const name of objects) Object.assign(this.object(name), { isDown: true, alarmLagMs: 30_000 }).crash();
+  }
+
+  get(path: string): Promise<{ readonly status: number; readonly text: string }> {
+    return this.request(async (env) => {
+      const response = await createApp().fetch(new Request(`http://localhost${path}`), env);
+      return { status: response.status, text: await response.text() };
+    });
+  }
+
+  async health(query = ""): Promise<DeploymentHealth> {
+    return JSON.parse((await this.get(`/v1/deployment/health${query}`)).text) as DeploymentHealth;
+  }
+
+  async list(query = ""): Promise<RegisteredGroupPage> {
+    return JSON.parse((await this.get(`/v1/deployment/groups${query}`)).text) as RegisteredGroupPage;
+  }
+
+  /** Such as "BOOK/acme no_majority". */
+  async findings(): Promise<string[]> {
+    return (await this.health()).findings.map(({ group, code }) => `${group ?? "deployment"} ${code}`).toSorted();
+  }
+
+  runCron(): Promise<void> {
+    return this.request(async (env) => await scheduled({} as never, env, {} as never));
+  }
+}
