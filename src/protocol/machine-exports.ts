@@ -46,6 +46,7 @@ export interface Inspection {
   readonly members: readonly MemberStatus[];
   /** Why the node does not start or has stopped. Null if it serves. */
   readonly trouble: string | null;
+  readonly isDisputed: boolean;
   readonly isSuspended: boolean;
   /** See `GroupMarks.awaitsImport`. */
   readonly awaitsImport: boolean;

@@ -46,7 +46,9 @@ const maxPageObjects = 1000;
 const classHelp = "the name of its binding, such as ROOM";
 
 export function addObjectsCommand(program: Command): void {
-  const objects = program.command("objects").description("list, show, back up and restore replicated objects");
+  const objects = program
+    .command("objects")
+    .description("list, show, back up and restore replicated objects and state machines");
   const list = objects
     .command("list", { isDefault: true })
     .description("print the classes, or the objects of one")

@@ -149,8 +149,8 @@ export class RescueCalls {
     let [node, trouble]: [Node | undefined, string | null] = [undefined, null];
     try {
       node = lifecycle.resume()?.node;
-      const { failed, paused, divergence } = node?.status() ?? {};
-      trouble = failed?.reason ?? paused?.reason ?? (divergence?.state === "disputed" ? "its state is disputed" : null);
+      const { failed, paused } = node?.status() ?? {};
+      trouble = failed?.reason ?? paused?.reason ?? null;
     } catch (error) {
       trouble = messageOf(error);
     }
@@ -166,6 +166,7 @@ export class RescueCalls {
       appliedIndex: log.appliedIndex,
       members: memberStatuses(configuration, (id) => hintById(env, id)),
       trouble,
+      isDisputed: node !== undefined && node.requests.disputeRefusal() !== null,
       isSuspended: lifecycle.isSuspended,
       awaitsImport: awaitsImport(settingsOf(configuration)),
       isBlank: node !== undefined && !hasCommandAfter(node.driver.raft, 0),

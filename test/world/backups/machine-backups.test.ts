@@ -34,9 +34,12 @@ class Books extends Scene {
   readonly r2: Bucket;
   private readonly id: string;
 
-  constructor(nodeClass: NodeClass, { seed = 1, bucket = new Bucket(), id = "first", vars = {} } = {}) {
+  constructor(
+    nodeClass: NodeClass,
+    { seed = 1, bucket = new Bucket(), id = "first", vars = {}, mayDiffer = false } = {},
+  ) {
     const own = { RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["BOOK"] }, RAFT_OPEN: "loopback" };
-    super(seed, nodeClass, { ...own, ...vars });
+    super(seed, nodeClass, { ...own, ...vars }, mayDiffer);
     [this.r2, this.id] = [bucket, id];
   }
 
@@ -175,6 +178,13 @@ const troubles: Readonly<Record<string, (books: Books) => Promise<unknown>>> = {
     await books.write("poison", "own");
     books.deploy(books.nodeClass);
   },
+  "is in dispute": async (books) => {
+    for (const id of ids) books.node(id).sql.exec("UPDATE journal SET text = ? WHERE number = 2", id);
+    const write = async (): Promise<void> => {
+      for (let left = 200; left > 0; left -= 1) await books.write("more", "own");
+    };
+    await expect(write()).rejects.toMatchObject({ code: "data_disputed" });
+  },
   "is full": async (books) => {
     const fill = async (): Promise<void> => {
       for (;;) await books.run((caller) => caller.propose("large".padEnd(50_000)));
@@ -184,7 +194,10 @@ const troubles: Readonly<Record<string, (books: Books) => Promise<unknown>>> = {
 };
 
 test.each(Object.keys(troubles))("the restore of a group that %s can be repeated and undone", (trouble) => {
-  const books = new Books(nodeClassOf(picky), { vars: { RAFT_STORE: { maxBytes: 4_000_000 } } });
+  const books = new Books(nodeClassOf(picky), {
+    mayDiffer: trouble === "is in dispute",
+    vars: { RAFT_STORE: { maxBytes: 4_000_000 } },
+  });
   return inScene(books, async () => {
     await books.write("first".padEnd(trouble === "is full" ? 900_000 : 0), "own");
     await books.trigger();
