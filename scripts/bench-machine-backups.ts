@@ -43,13 +43,13 @@ await using planned = await start(true);
 await using bare = await start(false);
 
 const totalsMs = [0, 0];
-for (let write = 0; write < 320; write += 1) {
+for (let write = 0; write < 120; write += 1) {
   for (const [at, cluster] of [planned, bare].entries()) {
     const tookMs = await timeMs(() => post(cluster, "/busy", "INSERT INTO orders (price) VALUES (1)"));
     if (write >= 20) totalsMs[at] = (totalsMs[at] ?? 0) + tookMs;
   }
 }
-console.log(`300 writes with the plan and without it: ${totalsMs.map((ms) => `${ms.toFixed(0)} ms`).join(", ")}`);
+console.log(`100 writes with the plan and without it: ${totalsMs.map((ms) => `${ms.toFixed(0)} ms`).join(", ")}`);
 await planned.runCron();
 
 for (const rows of [10, 100_000]) {

@@ -30,6 +30,8 @@ export function networkOver(
   carry: (call: PeerCall) => Promise<Response>,
 ): Env["RAFT_NODE"] {
   const network = {
+    // Backups and moves tell bindings apart by their ids.
+    idFromName: (name: string) => namespace.idFromName(name),
     getByName: (to: string, options?: Options) => ({
       fetch: (input: string | Request, given: RequestInit = {}) => {
         const url = typeof input === "string" ? input : input.url;

@@ -29,9 +29,9 @@ export function namespaceOnNetwork(namespace: Env["RAFT_NODE"], callerOf: () => 
     // A call that is still queued ends with its signal, too.
     return untilAborted(signal, () => made);
   });
-  // Backups and moves of objects recognize a binding by its class, and tell bindings apart by their ids.
+  // Backups and moves of objects recognize a binding by its class.
   Object.setPrototypeOf(network, Object.getPrototypeOf(namespace) as object);
-  return Object.assign(network, { idFromName: (name: string) => namespace.idFromName(name) });
+  return network;
 }
 
 async function untilAborted(signal: RequestInit["signal"], work: () => Promise<Response>): Promise<Response> {
