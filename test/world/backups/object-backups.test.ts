@@ -28,7 +28,8 @@ describe.each([
       await world.sleep(600_000);
       const { requests } = world.bill();
       await world.sleep(2 * dayMs);
-      expect([await world.backUp(), await world.findings(), world.bill().requests]).toEqual([[], [], requests]);
+      // The check reads the registry of the class.
+      expect([await world.backUp(), await world.findings(), world.bill().requests]).toEqual([[], [], requests + 1]);
       const shown = { state: "present", changed: false, quiescent: true, nodes: { length: 3 }, backups: { length: 2 } };
       for (let look = 0; look < 2; look += 1) {
         expect(await world.http("objects/ROOM/object?name=a")).toMatchObject(shown);
@@ -500,7 +501,7 @@ test("the later backups of a copy of the Worker are neither listed as objects no
 });
 
 test.each([
-  [{ RAFT_BACKUPS: undefined }, "misconfigured", "RAFT_BACKUPS"],
+  [{ RAFT_BACKUPS: undefined, RAFT_CLASSES: ["ROOM"] }, "misconfigured", "RAFT_BACKUPS"],
   [{ RAFT_BACKUP_PLAN: { classes: ["Room"] } }, "backup_unmatched", "no such binding"],
 ])("with %o, objects serve, and health and the trigger name the mistake", (vars, code, text) =>
   play(new Rooms(Room, { vars }), async (world) => {
