@@ -4,8 +4,8 @@ import type { Command } from "commander";
 
 const allGroups = `
 --all-groups needs API_TOKEN, and a dry run needs the majority of _system. It handles four groups at
-a time, and continues after a failure, with exit code 6. Only backup and restore cover replicated
-objects. A group that was first used as an outage began may be unlisted: name it with --group.`;
+a time, and continues after a failure, with exit code 6. It includes objects and state
+machines. A group that was first used as an outage began may be unlisted: name it with --group.`;
 
 const explanations: Readonly<Record<string, string>> = {
   get: `

@@ -10,6 +10,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { warnOfPlainText } from "../client/base/arguments.ts";
 import { withScheme } from "../client/transport/connect-options.ts";
+import { isBoundName } from "../support/group-name.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 /** The address of `npm start`. */
@@ -50,7 +51,9 @@ export function resolveSettings(
   const url = normalizeUrl(flags.url ?? given(environment["RAFT_URL"]) ?? stored.url ?? defaultUrl);
   const own = stored.servers[url] ?? {};
   const token = flags.token ?? given(environment["RAFT_TOKEN"]);
-  const group = flags.group ?? given(environment["RAFT_GROUP"]) ?? own.group;
+  const named = environment["RAFT_GROUP"];
+  // The name of an object can end with a blank.
+  const group = flags.group ?? (isBoundName(named) ? named : given(named)) ?? own.group;
   // The group becomes a segment of each request's path. A URL resolves "." and "..", and ".." would lead to the default
   // group.
   if (group === "." || group === "..") throw new CliError(`"${group}" is not the name of a group.`, exitCode.usage);

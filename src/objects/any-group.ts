@@ -23,8 +23,9 @@ import { permitWhole } from "../cluster/access/guard.ts";
 import { groupTarget, type Target } from "../cluster/access/target.ts";
 import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
 import type { ClusterClient } from "../cluster/client/cluster-client.ts";
-import { boundClasses, hasObjects } from "../cluster/objects/classes.ts";
-import { type Env, hasStore, isNamespace, localObjectBinding, nodesOf } from "../env.ts";
+import { replicatedBindings } from "../cluster/health/bindings.ts";
+import { boundClasses, classBindings, hasObjects } from "../cluster/objects/classes.ts";
+import { type Env, hasStore, nodesOf } from "../env.ts";
 import type { GroupKind } from "../protocol/calls.ts";
 import { groupEnvironment } from "../replicated/calls/deployment.ts";
 import { clientOf, hasClient } from "../replicated/calls/object-calls.ts";
@@ -128,21 +129,17 @@ function splitName(name: string): readonly [binding: string, own: string] {
 /** An ordinary Durable Object would be started by a call for a node, so a binding must be known to be replicated. */
 async function replicatedNamespace(env: Env, binding: string): Promise<DurableObjectNamespace> {
   if (binding === "RAFT_NODE" && hasStore(env)) return nodesOf(env);
-  const bound = new Map(
-    Object.entries(env).flatMap(([name, value]: [string, unknown]) =>
-      isNamespace(value) && name !== localObjectBinding ? [[name, value] as const] : [],
-    ),
-  );
+  const bound = new Map(classBindings(env));
   const namespace = bound.get(binding);
   if (namespace === undefined) {
-    const names = [...bound.keys()].filter((name) => name !== "RAFT_NODE").join(", ") || "none";
     const cause = `This Worker has no Durable Object binding ${JSON.stringify(binding)}.`;
-    throw new ApiError("group_not_found", `${cause} It has: ${names}.`);
+    throw new ApiError("group_not_found", `${cause} It has: ${[...bound.keys()].join(", ") || "none"}.`);
   }
-  // A Worker without the store serves this API for at least one replicated class.
-  if ((!hasStore(env) && bound.size === 1) || hasClient(namespace)) return namespace;
-  const registered = boundClasses(env).find(({ name }) => name === binding);
-  if (registered !== undefined && (await hasObjects(registered))) return namespace;
-  const advice = "If it is replicated, call one of its groups, and repeat this request.";
+  const isNamed = ({ name }: { readonly name: string }): boolean => name === binding;
+  if (hasClient(namespace) || (await replicatedBindings(env)).known.some(isNamed)) return namespace;
+  // The monitor can be down together with the nodes that an operator has to recover.
+  const registered = boundClasses(env).find(isNamed);
+  if (registered !== undefined && (await hasObjects(registered).catch(() => false))) return namespace;
+  const advice = "If it is replicated, list it in the variable RAFT_CLASSES, and deploy.";
   throw new ApiError("group_not_found", `${binding} has no known replicated object or state machine. ${advice}`);
 }

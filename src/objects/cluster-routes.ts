@@ -35,7 +35,8 @@ async function settle({ cluster, name, request, target, parameters }: AnyGroupRe
   const force = parameters.firmFlag("force");
   const fields = await readFields(request, ["node"]);
   const node = readId(fields, "node") ?? fields.refuse("node", "is required");
-  const { statuses } = await reportGroup(cluster, target);
+  const { nodes, statuses } = await reportGroup(cluster, target);
+  if (nodes.every(({ member }) => member.id !== node)) throw new ApiError("unknown_node", `${node} is not a member.`);
   // A node that is being rebuilt shows that an earlier request was interrupted.
   if (!force && statuses.every(({ divergence }) => (divergence?.state ?? "rebuilt") === "rebuilt")) {
     const advice = `To give all nodes the data of ${node} anyway, use force=true.`;

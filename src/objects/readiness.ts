@@ -1,18 +1,21 @@
-/** `/readyz`: whether the store, an object or a state machine serves. */
+/** `/readyz` and `/metrics`: the probes of the store, an object or a state machine. */
 
 import type { GroupRequest, RouteCall } from "../api/group-request.ts";
 import { groupRequest, splitPath } from "../api/group-request.ts";
 import { jsonResponse } from "../api/respond.ts";
-import { isOfDeployment, storeReadiness } from "../api/routes/probes.ts";
+import { isOfDeployment, scrape, storeReadiness } from "../api/routes/probes.ts";
 import { plainResource } from "../api/routes/resource.ts";
 import { groupTarget } from "../cluster/access/target.ts";
 import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
 import { runsStore } from "../cluster/health/bindings.ts";
 import { surveyRegistries } from "../cluster/health/registered-groups.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
-import { anyGroupRequest, type NamedGroup } from "./any-group.ts";
+import { anyGroupRequest, anyGroupResource, type NamedGroup } from "./any-group.ts";
 
-export const readinessRoutes = [plainResource("/readyz", { GET: readiness })];
+export const probeRoutes = [
+  plainResource("/readyz", { GET: readiness }),
+  anyGroupResource("/metrics", { GET: scrape }),
+];
 
 async function readiness(call: RouteCall): Promise<Response> {
   if (/%2f/i.test(splitPath(call.c.req.path).group)) return await groupReadiness(await anyGroupRequest(call));

@@ -73,17 +73,22 @@ describe("addresses", () => {
     expect(await failure(response)).toEqual({ status: 405, code: "method_not_allowed", ambiguous: false });
   });
 
-  test.each(["-g", "a b", "a%2Fb", "%00", "g!", "x".repeat(65), "..%2f"])(
-    "the group name %j is invalid",
-    async (group) => {
-      const client = new TestClient();
-      for (const path of ["kv/a", "kv", "cluster", "metrics", "readyz"]) {
-        const answer = await failure(await client.get(`/v1/groups/${group}/${path}`));
-        expect(answer).toEqual({ status: 400, code: "invalid_group", ambiguous: false });
-      }
-      expect(client.nodes.calls).toEqual([]);
-    },
-  );
+  test.each(["-g", "a b", "%00", "g!", "x".repeat(65)])("the group name %j is invalid", async (group) => {
+    const client = new TestClient();
+    for (const path of ["kv/a", "kv", "cluster", "metrics", "readyz"]) {
+      const answer = await failure(await client.get(`/v1/groups/${group}/${path}`));
+      expect(answer).toEqual({ status: 400, code: "invalid_group", ambiguous: false });
+    }
+    expect(client.nodes.calls).toEqual([]);
+  });
+
+  test.each(["a%2Fb", "..%2f"])("the name %j has no keys, and needs a binding", async (group) => {
+    const client = new TestClient();
+    const codeAt = async (path: string) => (await failure(await client.get(`/v1/groups/${group}/${path}`))).code;
+    for (const path of ["kv/a", "kv"]) expect(await codeAt(path)).toBe("invalid_group");
+    for (const path of ["cluster", "metrics", "readyz"]) expect(await codeAt(path)).toBe("group_not_found");
+    expect(client.nodes.calls).toEqual([]);
+  });
 
   test("groups are separate, and plain paths are the group default", async () => {
     const client = new TestClient();

@@ -166,6 +166,8 @@ const ofAdmin: Table<RaftAdmin> = {
   demoteMember: [["n9"], force],
   transferLeadership: [["n9"], call],
   recover: [["n9"], force],
+  skipEntry: [[9], { ...force, onward: true }],
+  settleDispute: [["n9"], force],
   compact: [[1], call],
   listLeases: [[], call],
   getLease: [["7"], call],

@@ -14,6 +14,7 @@ const node = (id: string, facts: Partial<NodeState> = {}): NodeState => ({
 });
 const state = (nodes: readonly NodeState[], leader: string | null = "n1") => ({
   group: "default",
+  kind: "store" as const,
   quiescent: false,
   leader,
   term: 1,

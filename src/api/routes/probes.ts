@@ -11,10 +11,9 @@ import { headersWith, jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
 import { hasMajority, isWorking, requireSystemGroup } from "../../cluster/health/system-health.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/access/target.ts";
-import { plainResource, resource } from "./resource.ts";
+import { plainResource } from "./resource.ts";
 
 export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];
-export const probeRoutes = [resource("/metrics", { GET: scrape })];
 
 /**
  * Whether the path names no group. Such a probe covers the whole deployment, and so also checks the system group, which
@@ -45,7 +44,11 @@ export async function storeReadiness(request: GroupRequest): Promise<Response> {
 const maxMetricsMs = 2000;
 const decoder = new TextDecoder();
 
-async function scrape({ c, cluster, target }: GroupRequest): Promise<Response> {
+export async function scrape({
+  c,
+  cluster,
+  target,
+}: Pick<GroupRequest, "c" | "cluster" | "target">): Promise<Response> {
   const { group } = target;
   permitWhole(target.access);
   const [attempts, system] = await Promise.all([

@@ -9,6 +9,7 @@
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
+import { isBoundName } from "../../support/group-name.ts";
 import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { GroupOutput } from "../terminal/output.ts";
@@ -53,33 +54,53 @@ export function unknownNode(command: Command, id: string): CliError {
 /**
  * Runs `work` in the chosen group, or in every group with `--all-groups`. A failure in one group does not stop the work
  * in the others. The system group comes first, because it stores the list of groups.
+ *
+ * @param kinds `all` includes objects and state machines
  */
 export async function forEachGroup(
   command: Command,
   work: (context: Context) => Promise<void>,
   hint = "Repeat the command to continue.",
+  kinds: "store" | "all" = "store",
 ): Promise<void> {
   const { allGroups, dryRun } = command.opts<GroupFlags>();
   const context = contextOf(command);
   if (allGroups !== true) return await showElapsed(command.name(), work(context));
   const failures: number[] = [];
+  let hasStore = true as boolean;
   const attempt = async (group: string): Promise<void> => {
     const own = contextOf(command, group);
     await work(own).catch((error: unknown) => {
       // Without a server or the right to the system group, the command can't cover all groups.
       const isMissing = error instanceof CliError && error.exitCode === exitCode.unavailable;
       if (group === systemGroup && (isMissing || exitCodeOf(error) === exitCode.denied)) throw error;
-      failures.push(reportFailure(own, error));
+      const code = error instanceof RaftError ? error.code : undefined;
+      if (kinds === "all" && group === systemGroup && code === "not_found") hasStore = false;
+      else if (isBoundName(group) && code === "group_deleted") reportWarning(own, "It was deleted.");
+      else failures.push(reportFailure(own, error));
     });
   };
   await showElapsed(systemGroup, attempt(systemGroup));
-  const groups = await listGroups(context);
-  await inLanes(groups, attempt);
+  const ofStore = hasStore ? await listGroups(context) : [];
+  await inLanes(ofStore, attempt);
+  const { others = [], gap } = kinds === "all" ? await listBoundGroups(context) : {};
+  await inLanes(others, attempt);
   const [code] = failures;
-  const all = `${groups.length + 1} groups at ${context.connection.settings.url}`;
+  const count = Number(hasStore) + ofStore.length + others.length;
+  const all = `${count} groups at ${context.connection.settings.url}`;
+  if (gap !== undefined) {
+    const outcome = `The command has succeeded in ${count - failures.length} of ${all}.`;
+    const exit = dryRun === true ? exitCode.unavailable : exitCode.ambiguous;
+    throw new CliError(`${outcome} ${gap}`, exit, "Name each of the others with --group BINDING/NAME.");
+  }
   if (code === undefined) return context.output.note(`in ${all}`);
   const message = `The command has failed in ${failures.length} of ${all}.`;
   throw new CliError(message, dryRun === true ? code : exitCode.ambiguous, hint);
+}
+
+/** Like `forEachGroup`, for a command on nodes, which every kind of group has. */
+export function forEachKindOfGroup(command: Command, work: (context: Context) => Promise<void>): Promise<void> {
+  return forEachGroup(command, work, undefined, "all");
 }
 
 /**
@@ -153,4 +174,22 @@ export async function listGroups({ connection }: Context): Promise<string[]> {
     throw new CliError(`The groups can't be listed. ${messageOf(error)}`, exitCodeOf(error), hint);
   }
   return [...groups];
+}
+
+/** Returns the objects and state machines, and what the list may lack. */
+async function listBoundGroups({ connection }: Context): Promise<{ others: string[]; gap?: string }> {
+  const [others, missing] = [[] as string[], new Set<string>()];
+  try {
+    for (let after: string | null | undefined; after !== null;) {
+      const options = { after, limit: 1000 };
+      const page = await connection.administer((admin) => admin.listRegisteredGroups(options));
+      others.push(...page.groups.map(({ group }) => group).filter(isBoundName));
+      for (const binding of page.missing) missing.add(binding);
+      after = page.next;
+    }
+  } catch (error) {
+    if (!(error instanceof RaftError)) throw error;
+    return { others, gap: `The objects and state machines can't be listed. ${messageOf(error)}` };
+  }
+  return missing.size === 0 ? { others } : { others, gap: `The groups of ${[...missing].join(", ")} can't be listed.` };
 }

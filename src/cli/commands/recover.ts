@@ -11,11 +11,19 @@ import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../support/group-id.ts";
 import { commandFor } from "../../support/group-name.ts";
+import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
+import {
+  addGroupFlags,
+  forEachKindOfGroup,
+  type GroupFlags,
+  reportStep,
+  reportWarning,
+  unknownNode,
+} from "./each-group.ts";
 import { changeNodes, checkRegions, parseRegions } from "./node-changes.ts";
 
 interface RecoverFlags extends GroupFlags {
@@ -60,7 +68,7 @@ export function addRecoverCommand(program: Command): void {
       if (!dryRun) await confirm(question, yes);
       if (node === undefined || allGroups || dryRun || add !== undefined) {
         let isKnown = false as boolean;
-        await forEachGroup(command, async (own) => {
+        await forEachKindOfGroup(command, async (own) => {
           const state = await lookForMajority(own);
           isKnown ||= state.nodes.some(({ id }) => id === node);
           await recoverGroup(own, state, node, flags);
@@ -70,11 +78,8 @@ export function addRecoverCommand(program: Command): void {
       }
       const result = await showElapsed("recovering", recoverFrom(context, [node], { force: flags.force }));
       await reportChange(context, result, `recovered from ${node}`);
-      if (!output.isJson)
-        output.note(
-          `${result.warning}\n${commandFor(connection.group, "members add ID")} adds nodes.`.trim(),
-          "yellow",
-        );
+      const advice = `${inOwnWords(result.warning)}\n${commandFor(connection.group, "members add ID")} adds nodes.`;
+      if (!output.isJson) output.note(advice.trim(), "yellow");
     });
 }
 
@@ -164,7 +169,7 @@ async function recoverGroup(
   });
   if (result === null) return await reportStep(context, { step: "none" }, nothingToRecover);
   await reportStep(context, { step: "recovered", ...result }, `recovered from ${result.node}`);
-  if (!output.isJson) reportWarning(context, result.warning);
+  if (!output.isJson) reportWarning(context, inOwnWords(result.warning));
   if (flags.add !== undefined) await addVoters(context, result.group_id, flags);
 }
 

@@ -11,7 +11,14 @@ import {
 import { commandFor } from "../../support/group-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
+import {
+  addGroupFlags,
+  forEachKindOfGroup,
+  type GroupFlags,
+  reportStep,
+  reportWarning,
+  unknownNode,
+} from "./each-group.ts";
 import { changeNodes, checkRegions, parseRegions } from "./node-changes.ts";
 
 interface Move {
@@ -27,7 +34,7 @@ export function addReplaceCommands(members: Command): void {
     .action(async (old: string, { region, allGroups, dryRun }: GroupFlags & { readonly region?: string }) => {
       if (region !== undefined) checkRegions([region]);
       let isKnown = false as boolean;
-      await forEachGroup(replace, async (context) => {
+      await forEachKindOfGroup(replace, async (context) => {
         const present = await readMembers(context);
         const leaving = present.find(({ id }) => id === old);
         const begun = findSuccessor(present, old);
@@ -52,7 +59,7 @@ export function addReplaceCommands(members: Command): void {
       if (to.includes(region)) {
         throw new CliError(`--to names ${region}, which the nodes are to leave.`, exitCode.usage);
       }
-      await forEachGroup(leave, async (context) => {
+      await forEachKindOfGroup(leave, async (context) => {
         const present = await readMembers(context);
         for (const { id } of present.filter(({ location_hint: hint }) => hint === null)) {
           const advice = `${commandFor(context.connection.group, `members replace ${id} --region REGION`)} moves it.`;

@@ -56,7 +56,9 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
     try {
       return [name, await connection.administer((admin) => ask(admin, connection.timeoutMs))];
     } catch (error) {
-      if (isBound && error instanceof RaftError && error.code === "group_not_found") throw error;
+      if (isBound && error instanceof RaftError && ["group_not_found", "invalid_group"].includes(error.code)) {
+        throw error;
+      }
       if (!isBound && partsOfStore.has(name) && (await listing)?.has_store === false) return [name, undefined];
       warnings.push(`The report has no part "${name}". ${(error as Error).message}`);
       const { code, facts } = error instanceof RaftError ? error : new RaftError("unreachable", "");
@@ -90,8 +92,9 @@ function withoutMessages(status: object): unknown {
     name !== "version" &&
     (name === "problem" || name === "start_failure" || /\s/.test(value));
   const keep = (name: string, value: unknown): unknown => {
-    if ((name === "paused" || name === "failed") && typeof value === "object" && value !== null)
+    if ((name === "paused" || name === "failed") && typeof value === "object" && value !== null) {
       return { ...value, reason: undefined };
+    }
     return isMessage(name, value) ? undefined : value;
   };
   return JSON.parse(JSON.stringify(status, keep));

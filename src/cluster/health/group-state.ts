@@ -28,7 +28,7 @@ export interface NodeState {
     | { readonly bytes: number; readonly limit: number; readonly full: boolean; readonly full_in_ms: number | null }
     | undefined;
   readonly paused?: { readonly reason: string; readonly entry: number; readonly remaining_ms: number } | undefined;
-  readonly failed?: { readonly entry: number; readonly reason: string } | undefined;
+  readonly failed?: { readonly entry: number; readonly reason: string; readonly stuck?: true } | undefined;
   readonly divergence?: Divergence | undefined;
   readonly problem?: string | undefined;
   readonly [field: string]: unknown;
@@ -133,7 +133,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     lease: lease === undefined ? null : { max_clock_drift_ms: lease.maxClockDriftMs, remaining_ms: lease.remainingMs },
     store: { bytes: store.bytes, limit: store.limit, full: store.isFull, full_in_ms: store.fullInMs },
     paused: paused && { reason: paused.reason, entry: paused.entry, remaining_ms: paused.remainingMs },
-    failed: failed && { entry: failed.index, reason: failed.reason },
+    failed: failed && { entry: failed.index, reason: failed.reason, ...(status.isStuck && { stuck: true }) },
     start_failure: status.startup?.failure,
     skipped: skipped?.map(({ index }) => index),
     divergence,
