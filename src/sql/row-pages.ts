@@ -17,6 +17,8 @@ type Plan = Pick<Scan, "source" | "order" | "within" | "filter">;
 const maxPageBytes = 256 * 1024;
 const maxCopyBytes = 1_000_000;
 const maxCursorKeyBytes = 512;
+const newDecoder = (): TextDecoder => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const decoder = newDecoder();
 
 export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
   const { filter, after, limit, valueBytes } = request;
@@ -77,8 +79,9 @@ function planFor(table: ShownTable, { column: title, operator, value: text }: Ro
   });
   const [first, ...rest] = access?.order ?? [];
   if (access === undefined || first === undefined || operator === "!=") return { ...byKey, filter };
-  if (operator === "=")
+  if (operator === "=") {
     return { ...access, order: rest, filter, within: { ...compared(first, sign, value), side: "fixed" } };
+  }
   const side = operator.startsWith(">") === first.isDescending ? "end" : "start";
   return { ...access, filter, within: { ...compared(first, sign, value), side } };
 }
@@ -120,7 +123,8 @@ function cellOf(marked: Exact): Cell {
 /** @param isCut whether the last character may be incomplete */
 function textOf(bytes: Uint8Array, isCut: boolean): string | undefined {
   try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut });
+    // A decoder keeps the incomplete character for its next call.
+    return isCut ? newDecoder().decode(bytes, { stream: true }) : decoder.decode(bytes);
   } catch {
     return undefined;
   }

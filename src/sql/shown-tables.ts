@@ -65,8 +65,9 @@ export function findTable(sql: Sql, name: string): ShownTable {
   const entry = entries.find((one) => folded(one.name) === folded(name));
   if (entry !== undefined && kindOf(entry) === "table") return describe(sql, entry);
   const tables = namesOf(entries.filter((one) => kindOf(one) === "table").map((one) => one.name));
-  if (entry === undefined)
+  if (entry === undefined) {
     throw new InvalidScan(`There is no table ${JSON.stringify(name)}. The tables are: ${tables}.`);
+  }
   const what = entry.type === "view" ? "a view" : "an index of another table";
   throw new InvalidScan(
     `${JSON.stringify(entry.name)} is ${what}, whose query has no bound. Query it in a dump, or read one of the tables: ${tables}.`,

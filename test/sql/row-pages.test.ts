@@ -1,6 +1,7 @@
 /** Tests that the pages of any table, with any filter, have exactly the rows that SQL selects, and stay within their bounds. */
 
 import { expect, test } from "vitest";
+import { decodeHex, encodeHex } from "../../src/bytes/hex.ts";
 import { type Cell, operators, type RowFilter, type RowsPage } from "../../src/protocol/tables.ts";
 import { readRowsPage } from "../../src/sql/row-pages.ts";
 import { listTables } from "../../src/sql/shown-tables.ts";
@@ -26,7 +27,7 @@ function pagesOf(sql: Sql, table: string, filter?: RowFilter, limit = 100, value
   return pages;
 }
 
-const hexOf = (text: string): string => Buffer.from(text).toString("hex").toUpperCase();
+const hexOf = (text: string): string => encodeHex(new TextEncoder().encode(text)).toUpperCase();
 
 /** The form of `exactly`, in which a whole real and an integer are alike, as they are in JSON. */
 function exactCell(cell: Cell): string {
@@ -38,7 +39,7 @@ function exactCell(cell: Cell): string {
 
 function expectedCell(value: unknown): string {
   const [, digits] = /^integer(.*)/.exec(String(value)) ?? [];
-  return digits === undefined ? String(value) : Buffer.from(digits, "hex").toString();
+  return digits === undefined ? String(value) : new TextDecoder().decode(decodeHex(digits));
 }
 
 /** Fails for a statement that sorts, or that reads an index from its start although it has a position in it. */
@@ -49,8 +50,9 @@ function withoutSorting(sql: NodeSql): Sql {
       if (text.includes("OFFSET") && !planned.has(text)) {
         planned.add(text);
         const plan = JSON.stringify(sql.exec(`EXPLAIN QUERY PLAN ${text}`, ...values).toArray());
-        expect(plan, text).not.toMatch(/TEMP B-TREE/);
-        if (/WHERE 1 AND t\./.test(text)) expect(plan, text).not.toMatch(/SCAN t/);
+        const isUnbounded =
+          plan.includes("TEMP B-TREE") || (text.includes("WHERE 1 AND t.") && plan.includes("SCAN t"));
+        if (isUnbounded) throw new Error(`${plan} for ${text}`);
       }
       return sql.exec(text, ...values);
     },

@@ -9,12 +9,44 @@ const textOf = (text: string): string => `CAST(x'${hexOf(new TextEncoder().encod
 
 const names = ["a", "B c", 'q"x', "select", "true", "é😀", "c0", "t", "x'y", "go", "l\n.print hacked\n", "raft_bytes"];
 const texts = [
-  ...["", "a", "A", "a ", "b", "42", "NULL", "it's", "'q'", "nul\0after", "\uFEFFbom", "\uFFFD", "\u202Eleft", "😀"],
-  ...["one\n.print hacked\n", "cr\r\nlf", "\u001B[2J", "');\nCOMMIT;\n", "\n".repeat(300), "\ngo\n/\n"],
+  "",
+  "a",
+  "A",
+  "a ",
+  "b",
+  "42",
+  "NULL",
+  "it's",
+  "'q'",
+  "nul\0after",
+  "\uFEFFbom",
+  "\uFFFD",
+  "\u202Eleft",
+  "😀",
+  "one\n.print hacked\n",
+  "cr\r\nlf",
+  "\u001B[2J",
+  "');\nCOMMIT;\n",
+  "\n".repeat(300),
+  "\ngo\n/\n",
 ];
 const numbers = [
-  ...["0", "1", "-1", "42", "2.0", "-0.0", "0.1", "12.34", "9e999", "-9e999", "1e21", "4.9406564584124654e-324"],
-  ...["9007199254740993", "9223372036854775807", "-9223372036854775808", "1.7976931348623157e308"],
+  "0",
+  "1",
+  "-1",
+  "42",
+  "2.0",
+  "-0.0",
+  "0.1",
+  "12.34",
+  "9e999",
+  "-9e999",
+  "1e21",
+  "4.9406564584124654e-324",
+  "9007199254740993",
+  "9223372036854775807",
+  "-9223372036854775808",
+  "1.7976931348623157e308",
 ];
 
 /** Returns SQL for a value. */
@@ -39,8 +71,7 @@ export function drawTable(random: Random, name: string, rows: number): DrawnTabl
   const columns = [...new Set([0, 1, 2, 3].map(() => pick(random, names))), "last"];
   const declared = columns.map(
     (column) =>
-      `${quote(column)} ${pick(random, ["", "INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC", "CONSTRAINT x UNIQUE"])}` +
-      pick(random, ["", "", " COLLATE NOCASE", " COLLATE RTRIM"]),
+      `${quote(column)} ${pick(random, ["", "INTEGER", "TEXT", "REAL", "BLOB", "NUMERIC", "CONSTRAINT x UNIQUE"])}${pick(random, ["", "", " COLLATE NOCASE", " COLLATE RTRIM"])}`,
   );
   const terms = (): string =>
     [...new Set([0, 1, 2].slice(random.below(3)).map(() => pick(random, columns)))]
@@ -123,8 +154,8 @@ export async function contentOf(select: Select): Promise<Record<string, unknown>
     );
     // Some versions of SQLite store -0.0 as 0.0 in a column of reals.
     const isReal = (at: number): boolean => found[at - Number(hasRowid)]?.[1] === "REAL";
-    const texts = rows.map((row) => row.map((value) => (Object.is(value, -0) ? "-0" : String(value))));
-    content[name] = texts
+    const shown = rows.map((row) => row.map((value) => (Object.is(value, -0) ? "-0" : String(value))));
+    content[name] = shown
       .map((row) => row.map((text, at) => (text === "-0" && isReal(at) ? "0" : text)).join())
       .toSorted();
   }

@@ -15,7 +15,7 @@ function runAll(storage: DurableObjectStorage, statements: readonly string[]): u
     else rows = [...storage.sql.exec(statement).raw()];
   }
   return rows.map((row) =>
-    row.map((value) => (Object.is(value, -0) ? "-0" : value === null ? null : String(value as string))),
+    row.map((value) => (Object.is(value, -0) ? "-0" : typeof value === "number" ? String(value) : value)),
   );
 }
 
@@ -40,9 +40,13 @@ class PlainShop extends DurableObject {
 export const WrappedShop = replicate(PlainShop);
 
 export default {
-  async fetch(request: Request, env: Record<string, DurableObjectNamespace<Shop>>, ctx: ExecutionContext) {
+  async fetch(
+    request: Request,
+    env: Record<string, DurableObjectNamespace<Shop>>,
+    ctx: ExecutionContext,
+  ): Promise<Response> {
     const [, first, binding = "", name = ""] = new URL(request.url).pathname.split("/");
-    if (first !== "run") return await api.fetch(request, env as never, ctx);
+    if (first !== "run") return await api.fetch(request, env, ctx);
     const stub = replicas(env[binding]!).get(name, { timeoutMs: 60_000 });
     if (request.method === "GET") return new Response(await stub.$admin.export());
     return await stub.run(await request.json<string[]>()).then(

@@ -10,6 +10,7 @@ import type { RowFilter } from "../../src/protocol/tables.ts";
 import { readRowsPage } from "../../src/sql/row-pages.ts";
 import { maxExaminedRows } from "../../src/sql/row-scan.ts";
 import type { Sql } from "../../src/state-machine.ts";
+import { collect } from "../support/collect.ts";
 import { virtualTables } from "../support/drawn-tables.ts";
 import { lab } from "./lab.ts";
 
@@ -42,7 +43,7 @@ test("an object shows its rows and stored values, and none of its private tables
   await expect(admin.listRows("replicated_values", { column: "value", value: "tea" })).rejects.toThrow("must be ~");
   await expect(admin.listRows("replicated_calls")).rejects.toThrow("The tables are: replicated_values, t.");
   await expect(admin.listRows("raft_log")).rejects.toThrow("There is no table");
-  expect((await Array.fromAsync(await admin.dump())).join("")).toContain(json);
+  expect((await collect(await admin.dump())).join("")).toContain(json);
   for (const group of ["default", "_system", "RAFT_NODE/_system"]) {
     await expect(adminOf(group).listRows("kv_meta")).rejects.toMatchObject({
       code: expect.stringMatching(/group/) as unknown,
@@ -80,7 +81,13 @@ test("SQLite reads a bounded number of rows for any page, however large the tabl
     for (const [filter, matches] of filters) {
       let [found, after]: [number, string | undefined] = [0, undefined];
       do {
-        const page = readRowsPage({ exec } as Sql, { table: "t", filter, after, limit: 1000, valueBytes: 9 });
+        const page = readRowsPage({ exec } as unknown as Sql, {
+          table: "t",
+          filter,
+          after,
+          limit: 1000,
+          valueBytes: 9,
+        });
         [found, after] = [found + page.rows.length, page.next ?? undefined];
         expect(cursors.splice(0).reduce((sum, { rowsRead }) => sum + rowsRead, 0)).toBeLessThan(8 * maxExaminedRows);
       } while (after !== undefined);

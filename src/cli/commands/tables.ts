@@ -85,7 +85,8 @@ async function printRows({ connection, output }: Context, table: string, flags: 
       await output.table([columns, ...rows.map((row) => row.map(cellText))]);
       hasHeader = true;
     }
-  } while (all && after !== undefined);
+    if (!all) break;
+  } while (after !== undefined);
   if (after === undefined) return;
   const bound =
     where !== undefined && page.rows.length < limit ? `This page has examined ${plural(page.examined, "row")}. ` : "";

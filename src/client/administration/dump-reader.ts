@@ -4,8 +4,8 @@ import { brokenDumpEnd, dumpEnd } from "../../support/dump-marks.ts";
 import { RaftError } from "../base/errors.ts";
 
 /** A dump that breaks off first gets the end that fails its load. */
-export async function* readDump(body: ReadableStream<Uint8Array>): AsyncGenerator<string, void> {
-  const [reader, decoder] = [body.getReader(), new TextDecoder()];
+export async function* readDump(body: ReadableStream): AsyncGenerator<string, void> {
+  const [reader, decoder] = [(body as ReadableStream<Uint8Array>).getReader(), new TextDecoder()];
   let [rest, tail, cause]: [string, string, unknown] = ["", "", undefined];
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) {

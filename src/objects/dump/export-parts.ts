@@ -26,7 +26,8 @@ export type OpenExport = () => Promise<ReadableStream<Uint8Array>>;
 /** Only the end of the parts shows that the export is intact. */
 export async function* exportParts(open: OpenExport): AsyncGenerator<DumpPart, void> {
   const input = inputOf(await open());
-  const [format] = await input.takeUpTo(1).finally(() => input.cancel());
+  const [format] = await input.takeUpTo(1);
+  await input.cancel();
   if (format === exportFormats.machine) yield* machineParts(await open());
   else if (format === exportFormats.whole || format === exportFormats.framed) yield* objectParts(open);
   else throw new TypeError("This is not an export of an object or a state machine, or a later release has written it.");
@@ -79,8 +80,9 @@ const noDefinitions =
   "This export has rows, but no definitions. So the dump has no indexes, constraints, views, triggers or generated columns.";
 
 async function schemaBehindRows(open: OpenExport): Promise<readonly SchemaEntry[] | undefined> {
-  for await (const { schema } of readExportPages<Page>(await open(), () => undefined))
+  for await (const { schema } of readExportPages<Page>(await open(), () => undefined)) {
     if (schema !== undefined) return schema;
+  }
   return undefined;
 }
 

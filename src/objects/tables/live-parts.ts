@@ -25,8 +25,9 @@ export async function* liveParts(group: NamedGroup, named: string | undefined): 
   if (warning === null && status?.kind === "object") {
     return yield* objectParts(() => exportStream(target, { node, index }));
   }
-  if (warning === null && status?.kind === "machine" && named === undefined)
+  if (warning === null && status?.kind === "machine" && named === undefined) {
     return yield* machineParts(await exportGroup({ ...target, writes: undefined }));
+  }
   yield* outline;
   for (const { table } of outline.filter((one) => !isLocalName(originalOf(one.table)))) {
     for (let after: string | null | undefined; after !== null;) {

@@ -156,10 +156,12 @@ function faultOf(node: string, status: NodeStatus | undefined, report: GroupRepo
   if (dispute !== undefined) {
     return `The data of ${dispute.nodes.join(", ")} differs. This is that of ${node}. Name another node to compare.`;
   }
-  if (status === undefined)
+  if (status === undefined) {
     return `${node} can't start or does not report its status, so it may be missing later writes.`;
-  if (!isSound(status, report))
+  }
+  if (!isSound(status, report)) {
     return `The data of ${node} is not the group's: it is not a member, or is being replaced.`;
+  }
   const stop = status.failed?.index ?? status.paused?.entry;
   return stop === undefined ? null : `${node} has stopped at entry ${stop}. This is its state before that entry.`;
 }

@@ -59,7 +59,7 @@ test.each(["SHOP", "WRAPPED"])(
       raftctl.run(line),
     );
     for (const { code, output, errors } of [live, ...(await Promise.all(later))]) {
-      expect(code, errors).toBe(0);
+      expect({ code, errors }).toMatchObject({ code: 0 });
       const database = new DatabaseSync(":memory:");
       database.exec(output);
       const select = (statement: string): unknown[][] => database.prepare(statement).all().map(Object.values);

@@ -3,6 +3,7 @@
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
+import { concatenate } from "../../../src/bytes/records.ts";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { exportParts } from "../../../src/objects/dump/export-parts.ts";
@@ -10,6 +11,7 @@ import { sqlDump } from "../../../src/objects/dump/sql-dump.ts";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import type { Sql } from "../../../src/state-machine.ts";
+import { collect } from "../../support/collect.ts";
 import { contentOf, drawDatabase, virtualTables } from "../../support/drawn-tables.ts";
 import { seeds } from "../../support/extent.ts";
 import { released } from "../machines/released.ts";
@@ -48,7 +50,7 @@ function operate<Result>(scene: Scene, work: (admin: RaftAdmin) => Promise<Resul
 }
 
 const dump = (scene: Scene, node?: string): Promise<string> =>
-  operate(scene, async (admin) => (await Array.fromAsync(await admin.dump({ node }))).join(""));
+  operate(scene, async (admin) => (await collect(await admin.dump({ node }))).join(""));
 const page = (scene: Scene, node?: string) => operate(scene, (admin) => admin.listRows("t", { node }));
 
 function load(script: string): (statement: string) => unknown[][] {
@@ -59,11 +61,11 @@ function load(script: string): (statement: string) => unknown[][] {
 
 async function dumpOf(bytes: Uint8Array): Promise<string> {
   const parts = exportParts(() => Promise.resolve(new Blob([bytes]).stream() as ReadableStream<Uint8Array>));
-  return decode(Buffer.concat(await Array.fromAsync(await sqlDump("An export", parts))));
+  return decode(concatenate(await collect(await sqlDump("An export", parts))));
 }
 
 const exported = (scene: Scene): Promise<Uint8Array> =>
-  scene.run(async (caller) => Buffer.concat(await Array.fromAsync(await caller.group().$admin.exportStream())));
+  scene.run(async (caller) => concatenate(await collect(await caller.group().$admin.exportStream())));
 
 test.each(seeds({ share: 3, all: 200 }))(
   "each kind of dump loads with the definitions and exact values of its source, seed %i",
@@ -184,7 +186,7 @@ test("a dump has one moment of a busy group, or else fails to load", () =>
       scene.run(async (caller) => {
         const app = createApp();
         const response = await app.fetch(
-          new Request(`http://localhost/v1/groups/RAFT_NODE%2Fown/dump${node ? `?node=${node}` : ""}`),
+          new Request(`http://localhost/v1/groups/RAFT_NODE%2Fown/dump${node === undefined ? "" : `?node=${node}`}`),
           caller.env,
         );
         await caller.group().propose(JSON.stringify(["UPDATE t SET v = v || 'b'"]));
