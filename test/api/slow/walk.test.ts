@@ -91,6 +91,7 @@ const samples: Readonly<Record<string, Sample>> = {
   transferLeadership: { need: "administer" },
   recoverCluster: { need: "administer", body: { node: "n1", confirm: recoveryConfirmation } },
   skipEntry: { need: "administer", body: { entry: 9 } },
+  settleDispute: { need: "administer", body: { node: "n1" } },
   changeMembers: { need: "administer", body: { id: "n4" } },
   removeMember: { need: "administer" },
   promoteMember: { need: "administer" },
