@@ -10,7 +10,7 @@ import { DurableObject } from "cloudflare:workers";
 import { workerEnv } from "./base/runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
-import type { Effect } from "./effects/effect.ts";
+import { type Effect, requireBindings } from "./effects/effect.ts";
 import { keepHandler, taken } from "./instance/class-members.ts";
 import type { CommandContext } from "./base/parts.ts";
 import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
@@ -74,6 +74,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       this.#host.validationError ??= new TypeError(
         `${new.target.name}.setupRuns must be "once-per-version" or "every-start".`,
       );
+    }
+    // Each object would count as migrated, and skip the step once its name is corrected.
+    if (host === undefined && version > 1 && !this.#host.engine.code.defines("onMigrate")) {
+      const mistyped = Object.getOwnPropertyNames(new.target.prototype).find((name) => /^onMigrat/i.test(name));
+      if (mistyped !== undefined) this.#host.validationError ??= new TypeError(`Rename ${mistyped}() to onMigrate().`);
     }
   }
 
@@ -183,6 +188,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   protected after(effect: Effect): string {
     const { parts, command } = this.#recording("after");
     if (effect.then !== undefined) this.#requireMethod(effect.then);
+    requireBindings(effect, this.env as object);
     return parts.effects.add(effect, command);
   }
 

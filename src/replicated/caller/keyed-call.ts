@@ -3,6 +3,7 @@
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import { reusedKey, tagsOf } from "../../cluster/client/call-keys.ts";
+import { contentsOf, replaceParts, shallowCopy } from "../base/containers.ts";
 import { write } from "../calls/object-calls.ts";
 import {
   type CallResult,
@@ -12,12 +13,13 @@ import {
   type Sent,
   type WriteCall,
 } from "../codec/call-codec.ts";
+import { decodeValue } from "../codec/values.ts";
 import { lacksMethod } from "./method-call.ts";
 
 const withoutKey = "Use a stub without a key.";
 
 export async function writeWithKey(target: Target, call: Sent<WriteCall>, key: string): Promise<CallResult> {
-  const tags = await tagsOf(key, encodeCall({ method: call.method, args: call.args }));
+  const tags = await tagsOf(key, encodeCall({ method: call.method, args: withSortedFields(call.args) }));
   const result = await write(target, { ...call, key: tags });
   // A leader of 0.9.0 takes the key for a part of the method's name.
   if (lacksMethod(result, keyPrefix)) {
@@ -41,6 +43,16 @@ export async function writeWithKey(target: Target, call: Sent<WriteCall>, key: s
         "Pass the key as an argument, and store it with the method's writes.",
       );
   }
+}
+
+/** A caller that builds its arguments again may set their fields in another order. */
+function withSortedFields(sent: Sent<WriteCall>["args"]): readonly unknown[] {
+  const args = sent instanceof Uint8Array ? decodeValue(sent) : sent;
+  const open = (container: object): object =>
+    contentsOf(container)?.kind === "plain"
+      ? Object.fromEntries(Object.entries(container).toSorted(([one], [other]) => (one < other ? -1 : 1)))
+      : shallowCopy(container);
+  return replaceParts(args, { replace: (part) => part, open }) as readonly unknown[];
 }
 
 export function takesNoKey(what: string, advice = withoutKey): ApiError {

@@ -75,6 +75,7 @@ export type EffectResult<Value = unknown> =
  * one after the other, in their order. For an invalid effect, throws a `TypeError` that says how to correct it.
  */
 export function targetOf(effect: Effect, hosts: readonly string[]): string {
+  refuseUnknownFields(effect);
   if ("fetch" in effect) {
     const refusal = hostRefusal(effect.fetch, hosts);
     if (refusal !== null) throw new TypeError(refusal);
@@ -94,6 +95,38 @@ export function targetOf(effect: Effect, hosts: readonly string[]): string {
   throw new TypeError("An effect has one of the fields fetch, queue, service and object.");
 }
 
+const fieldsOf = {
+  fetch: ["method", "headers", "secretHeaders", "body"],
+  queue: ["message"],
+  service: ["call", "args"],
+  object: ["name", "call", "args"],
+};
+
+function refuseUnknownFields(effect: Effect): void {
+  const found = Object.entries(fieldsOf).find(([kind]) => kind in effect);
+  if (found === undefined) return;
+  const known = [...found.flat(), "then", "withinMs"];
+  const unknown = Object.keys(effect).find((field) => !known.includes(field));
+  if (unknown !== undefined) throw new TypeError(`Unknown field \`${unknown}\` of an effect. Use ${known.join(", ")}.`);
+}
+
+/**
+ * Refuses the name of a binding or a secret that the Worker does not have, because the effect would be given up. A secret
+ * may have been passed in place of its name, so the error does not repeat that.
+ */
+export function requireBindings(effect: Effect, env: object): void {
+  const binding: unknown = ["queue", "service", "object"]
+    .map((kind) => Reflect.get(effect, kind) as unknown)
+    .find(Boolean);
+  if (typeof binding === "string" && !(binding in env)) throw new TypeError(`The Worker has no binding ${binding}.`);
+  for (const [header, name] of Object.entries(("fetch" in effect && effect.secretHeaders) || {})) {
+    if (typeof name === "string" && typeof Reflect.get(env, name) === "string") continue;
+    throw new TypeError(
+      `The Worker has no secret with the name in secretHeaders["${header}"]. Pass the name, such as "PAY_KEY", not the value.`,
+    );
+  }
+}
+
 function textIn<Kind extends Effect>(effect: Kind, field: keyof Kind & string): string {
   const value = effect[field];
   if (typeof value === "string") return value;
@@ -108,6 +141,16 @@ function requireCall(effect: ServiceEffect | ObjectEffect): void {
 
 /** A request that can never be built would delay all later effects for its host. */
 function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeaders = {}, body }: FetchEffect): void {
+  if (
+    typeof body === "object" &&
+    body !== null &&
+    !ArrayBuffer.isView(body) &&
+    !((body as object) instanceof ArrayBuffer)
+  ) {
+    throw new TypeError("The body of an effect must be a string or bytes. For JSON, pass JSON.stringify(value).");
+  }
+  const [invalid] = Object.entries(headers).find(([, value]) => !["string", "number"].includes(typeof value)) ?? [];
+  if (invalid !== undefined) throw new TypeError(`The header ${invalid} of an effect must be a string.`);
   try {
     void new Request(url, { method, headers: { ...headers, ...secretHeaders }, body: body ?? null });
   } catch (error) {

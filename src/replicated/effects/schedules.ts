@@ -87,7 +87,8 @@ export class Schedules implements Part {
 
   /** Returns the id of the schedule. */
   add(when: Date | number, method: string, args: readonly unknown[], command: CommandContext): number {
-    const inMs = typeof when === "number" ? when : when.getTime() - command.timeMs;
+    const inMs =
+      typeof when === "number" ? when : Number((when as Partial<Date> | undefined)?.getTime?.()) - command.timeMs;
     if (!Number.isFinite(inMs)) throw new TypeError("schedule() takes a valid Date, or milliseconds from now.");
     if (
       typeof when === "number" &&

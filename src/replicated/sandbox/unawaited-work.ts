@@ -5,8 +5,7 @@
  * is refused that `fetch`, but no code awaits the error. The call would succeed without the write. So each `Run` has an
  * `UnawaitedWork`, which watches the refusals and `ctx.waitUntil`.
  *
- * As in an ordinary Durable Object, other errors in such work do not fail a call. They do fail a migration, which would
- * otherwise count as done and never run again.
+ * Any other error that no code handles fails the call too, or half of that work would be committed.
  */
 
 import type { DeferredCall } from "../base/gates.ts";

@@ -13,10 +13,17 @@ const miniflare = await startWorkers([
     entry: "test/e2e/replicated/refusals/worker.ts",
     compatibilityDate,
     compatibilityFlags,
-    objects: { SUBJECT: "Subject", SETUP: "Setup", LOCK: "Lock", LAZY: "Reminders", PREPARED: "PreparedReminders" },
+    objects: {
+      SUBJECT: "Subject",
+      SETUP: "Setup",
+      LOCK: "Lock",
+      MISTYPED: "Mistyped",
+      LAZY: "Reminders",
+      PREPARED: "PreparedReminders",
+    },
     buckets: ["BUCKET"],
     // An earlier release let such a call succeed under this variable.
-    variables: withCalmTiming({ RAFT_PROFILE: "laptop", RAFT_STRICT: false }),
+    variables: withCalmTiming({ RAFT_PROFILE: "laptop", RAFT_STRICT: false, RAFT_EFFECT_HOSTS: ["pay.invalid"] }),
   },
 ]);
 afterAll(() => miniflare.dispose());
@@ -24,6 +31,11 @@ const url = await miniflare.unsafeGetDirectURL("app");
 
 async function call(...body: unknown[]): Promise<unknown> {
   return await (await fetch(url, { method: "POST", body: JSON.stringify(body) })).json();
+}
+
+async function callWith(options: object, ...body: unknown[]): Promise<unknown> {
+  const address = new URL(`?options=${encodeURIComponent(JSON.stringify(options))}`, url);
+  return await (await fetch(address, { method: "POST", body: JSON.stringify(body) })).json();
 }
 
 const refused =
@@ -87,4 +99,45 @@ test("without setupRuns, a setup whose write has nothing to change yet fails the
 
 test.each(["LAZY", "PREPARED"])("the scheduler of agents is refused with the remedy: %s", async (binding) => {
   expect(await call(binding, "a", "add")).toContain("Use this.schedule(), or extend DurableObject");
+});
+
+test.each([0, 1, 5])("a helper that fails without being awaited undoes its call (after %i reads)", async (depth) => {
+  expect(await call("SUBJECT", "forgetful", "forget", depth)).toContain("the helper has failed");
+  expect(await call("SUBJECT", "forgetful", "count")).toBe(0);
+});
+
+const request = { fetch: "https://pay.invalid/", method: "POST" };
+
+test.each([
+  [{ ...request, header: {} }, "Unknown field `header`"],
+  [{ ...request, headers: { a: null } }, "The header a"],
+  [{ ...request, body: { cents: 1 } }, "JSON.stringify"],
+  [{ ...request, secretHeaders: { authorization: "Bearer live" } }, "not the value"],
+  [{ queue: "MISSING", message: 1 }, "no binding MISSING"],
+  [{ object: "SUBJECT", name: "a", call: "count", arguments: [] }, "Unknown field `arguments`"],
+])("the effect %j is refused before it is stored", async (effect, cause) => {
+  const error = await call("SUBJECT", "promising", "promise", effect);
+  expect(error).toContain(cause);
+  expect(error).not.toContain("live");
+  expect(await call("SUBJECT", "promising", "count")).toBe(0);
+});
+
+test.each([{ idempotencyKey: "k" }, { timeout: 5 }, { timeoutMs: "5" }, { consistency: "eventual" }])(
+  "a stub with the options %j is refused",
+  async (options) => {
+    expect(await callWith(options, "SUBJECT", "optional", "note")).toContain(`\`${Object.keys(options)[0]}\``);
+    expect(await call("SUBJECT", "optional", "count")).toBe(0);
+  },
+);
+
+test("a repetition under a key may have the fields of its arguments in another order", async () => {
+  const note = (value: unknown) => callWith({ key: "k" }, "SUBJECT", "keyed", "note", [value]);
+  expect([await note({ a: 1, b: { c: 2, d: 3 } }), await note({ b: { d: 3, c: 2 }, a: 1 })]).toEqual([1, 1]);
+  expect(await note({ a: 1, b: { c: 3, d: 2 } })).toContain("another call");
+});
+
+test("a mistyped hook, a missing binding and a missing time are named", async () => {
+  expect(await call("MISTYPED", "a", "note")).toContain("Rename onMigration() to onMigrate()");
+  expect(await call("MISSING", "a", "note")).toContain("takes the binding of a class");
+  expect(await call("SUBJECT", "planning", "plan")).toContain("takes a valid Date");
 });

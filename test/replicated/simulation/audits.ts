@@ -1,7 +1,7 @@
 /** Compares the fields of instances with their rows: at random, and after the changes of rows that random faults rarely cause. */
 
 import type { Replica } from "../../../src/replicated/caller/replicas.ts";
-import type { ReplicaOptions } from "../../../src/replicated/caller/stub.ts";
+import type { ReplicaOptions } from "../../../src/replicated/caller/options.ts";
 import type { Random } from "../../sim/random.ts";
 import { type Application, nodes } from "./application.ts";
 import type { Generated } from "./generated.ts";

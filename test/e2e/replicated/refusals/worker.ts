@@ -3,7 +3,7 @@
 import { Lifecycle } from "agents/lifecycle";
 import { Scheduler } from "agents/schedules";
 import { waitUntil } from "cloudflare:workers";
-import { Replicated, replicas } from "../../../../src/index.ts";
+import { type Effect, Replicated, replicas } from "../../../../src/index.ts";
 
 interface Env {
   readonly SUBJECT: DurableObjectNamespace<Subject>;
@@ -72,6 +72,32 @@ export class Subject extends Replicated<Env> {
     return manners[manner]!();
   }
 
+  /** Does not await a helper that fails between its writes. */
+  forget(depth: number): void {
+    this.sql.exec("INSERT INTO notes VALUES ('first')");
+    void this.fail(depth);
+  }
+
+  async fail(depth: number): Promise<void> {
+    for (let at = 0; at < depth; at += 1) await this.ctx.storage.get("key");
+    this.sql.exec("INSERT INTO notes VALUES ('half')");
+    throw new Error("the helper has failed");
+  }
+
+  promise(effect: Effect): void {
+    this.sql.exec("INSERT INTO notes VALUES ('note')");
+    this.after(effect);
+  }
+
+  plan(): void {
+    this.schedule(undefined as never, "count");
+  }
+
+  note(_: unknown): number {
+    this.sql.exec("INSERT INTO notes VALUES ('note')");
+    return this.count();
+  }
+
   writeInRead(): void {
     try {
       this.sql.exec("INSERT INTO notes VALUES ('note')");
@@ -112,6 +138,14 @@ export class Setup extends Replicated<Env> {
   }
 }
 
+export class Mistyped extends Subject {
+  static override readonly version = 2;
+
+  onMigration(): void {
+    this.sql.exec("ALTER TABLE notes ADD more");
+  }
+}
+
 export class Lock extends Replicated {
   constructor(ctx: DurableObjectState, env: unknown) {
     super(ctx, env);
@@ -143,7 +177,11 @@ export class PreparedReminders extends Reminders {
 export default {
   async fetch(request: Request, env: Record<string, DurableObjectNamespace<Subject>>): Promise<Response> {
     const [binding, name, method, ...args] = await request.json<[string, string, "count", ...[]]>();
-    const stub = replicas(env[binding]!).get(name, { timeoutMs: 30_000 });
-    return Response.json((await stub[method](...args).catch(String)) ?? null);
+    const options = JSON.parse(new URL(request.url).searchParams.get("options") ?? "{}") as object;
+    const call = async () =>
+      await replicas(env[binding]!)
+        .get(name, { timeoutMs: 30_000, ...options })
+        [method](...args);
+    return Response.json((await call().catch(String)) ?? null);
   },
 };
