@@ -1,14 +1,14 @@
 /** The storage of a class's registry: one row for each group, with its fault if it has one. */
 
 import type { GroupKind } from "../../protocol/calls.ts";
-import {
-  type CheckResult,
-  type ClassDescription,
-  type Fault,
-  type RegisteredGroup,
-  type RegistryCall,
-  type RegistryReport,
-  type RegistrySummary,
+import type {
+  CheckResult,
+  ClassDescription,
+  Fault,
+  RegisteredGroup,
+  RegistryCall,
+  RegistryReport,
+  RegistrySummary,
 } from "../../protocol/registry.ts";
 import type { Sql } from "../../state-machine.ts";
 
@@ -91,9 +91,9 @@ export class RegistryStore {
     if (known === undefined) return;
     this.sql.exec("UPDATE registry_faults SET checked_ms = ? WHERE name = ?", Date.now(), group);
     if (typeof outcome === "object") this.setFault(group, { ...known, ...outcome });
-    else if (known.reports !== reports) return;
-    else if (outcome === "deleted") this.remove(group);
-    else this.endFault(group);
+    if (known.reports !== reports) return;
+    if (outcome === "deleted") this.remove(group);
+    if (outcome === "well") this.endFault(group);
   }
 
   private summary(named: number, due: number): RegistrySummary {

@@ -79,7 +79,11 @@ const swap = { changes: [{ promote: "n4" }, { remove: "n3" }] };
 /** With `writesMs`, the finding needs traffic, and must show after at most so much of it. Others show in an idle group too. */
 type Scene = readonly [cause: (world: World) => unknown, writesMs?: number];
 
-const scenes: Readonly<Record<FindingCode, Scene>> = {
+/** Only objects and state machines have these two, which registry.test.ts stages. */
+type StoreCode = Exclude<FindingCode, "start_failed" | "calls_failed">;
+const storeCodes = findingCodes.filter((code) => code !== "start_failed" && code !== "calls_failed");
+
+const scenes: Readonly<Record<StoreCode, Scene>> = {
   later_format: [
     (world) => {
       world.object("n3").crash();
@@ -182,7 +186,7 @@ async function healthOf(world: World, token = "root"): Promise<Health> {
 }
 
 describe.each(["idle", "busy"])("in a group that is %s", (state) => {
-  test.each(isLong ? findingCodes : (["node_cut_off"] as const))("health reports %s", (code) =>
+  test.each(isLong ? storeCodes : (["node_cut_off"] as const))("health reports %s", (code) =>
     inProject({ mayDiffer: true }, async (world) => {
       const [cause, writesMs = 0] = scenes[code];
       await begin(world, state);

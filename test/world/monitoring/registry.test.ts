@@ -36,7 +36,8 @@ test.for(kinds.flatMap((kind) => [1, 2].map((seed) => ({ kind, seed }))))(
       const names = ["a", "b", "c"];
       const placeIn = (some: string[], text?: string) => Promise.all(some.map((name) => books.place(name, text)));
       const loseReports = (count: number): void => {
-        books.refuse = (callee) => (callee === registry && (count -= 1) >= 0 ? down : undefined);
+        let left = count;
+        books.refuse = (callee) => (callee === registry && (left -= 1) >= 0 ? down : undefined);
       };
       expect(await placeIn(names)).not.toContain(false);
       for (const [cause, code] of shuffled(Object.entries(causes))) {
@@ -48,20 +49,20 @@ test.for(kinds.flatMap((kind) => [1, 2].map((seed) => ({ kind, seed }))))(
           books.stop(...hit.flatMap((name) => lost.map((id) => `${name}/${id}`)));
         }
         loseReports(Math.floor(3 * random.next()));
-        expect(await placeIn(hit), cause).not.toContain(true);
+        expect(await placeIn(hit)).not.toContain(true);
         await books.sleep(50_000);
         const named = hit.map((name) => `BOOK/${name} ${code}`);
         const found = await books.findings();
-        expect(found, cause).toEqual(expect.arrayContaining(named));
+        expect(found).toEqual(expect.arrayContaining(named));
         // An object that was awake has tried its migration without a call.
-        if (code === "no_majority") expect(found, cause).toHaveLength(named.length);
+        expect(found.filter((one) => !named.includes(one) && !one.endsWith("start_failed"))).toEqual([]);
         books.heal();
         if (code === "start_failed") books.release("sound");
         loseReports(Math.floor(2 * random.next()));
-        expect(await placeIn(names), cause).not.toContain(false);
+        expect(await placeIn(names)).not.toContain(false);
         await books.sleep(50_000);
         // The list asks no node, so the leaders themselves have ended the findings.
-        expect((await books.list("?failing=true")).groups, cause).toEqual([]);
+        expect((await books.list("?failing=true")).groups).toEqual([]);
         expect(await placeIn(hit, "invalid")).not.toContain(true);
         await books.sleep(3000);
         expect(await books.health()).toMatchObject({ level: "ok", summary: "All 3 groups are healthy." });
@@ -80,7 +81,7 @@ test.for(kinds)(
       await books.sleep(5 * minute);
       const { summary, findings, bindings } = await books.health();
       expect(summary).toBe("1 of 1 group needs attention.");
-      expect(findings).toMatchObject([{ group: "BOOK/acme", text: expect.stringContaining("orderz") }]);
+      expect(findings).toMatchObject([{ group: "BOOK/acme", text: expect.stringContaining("orderz") as unknown }]);
       expect(bindings).toEqual([{ binding: "BOOK", kind, groups: 1, failing: 1 }]);
       const { text } = await books.get("/v1/deployment/metrics");
       expect(text).toContain('durable_raft_finding{group="BOOK/acme",code="start_failed",level="critical"} 1');
@@ -139,7 +140,7 @@ function failMany(count: number) {
     for (let query: string | null = ""; query !== null;) {
       const { groups, next } = await books.list(`?limit=1000${query}`);
       for (const { group } of groups) listed.add(group);
-      query = next && `&after=${next}`;
+      query = next === null ? null : `&after=${next}`;
     }
     return { reports, health, calls, listed: listed.size, listCalls: books.callees.length };
   });
@@ -170,6 +171,17 @@ test("a group serves as quickly while its registry hangs, health is not ok, and 
     });
   expect(await firstCall(true)).toBeCloseTo(await firstCall(false), -1);
 });
+
+test("a failure that only its caller had is a warning until a check has asked the nodes", () =>
+  play(new Books("machine"), async (books) => {
+    await books.place("acme");
+    const reports = [{ group: "acme", state: "suspect", code: "calls_failed" }] as const;
+    await books.sleep(minute);
+    await books.request((env, nodes) => askMonitor({ ...env, RAFT_NODE: nodes }, { kind: "reports", reports }));
+    expect((await books.list()).groups).toMatchObject([{ level: "warning", code: "calls_failed" }]);
+    expect(await books.findings()).toEqual([]);
+    expect((await books.list()).groups).toMatchObject([{ level: "ok" }]);
+  }));
 
 test("a deleted group leaves the list, and its finding ends", () =>
   play(new Books("machine"), async (books) => {
