@@ -229,8 +229,9 @@ export class ExportCalls {
     }
     const [staged, now] = [snapshots.staging(), positionOf(node)];
     const isAlone = members(now.configuration).join() === now.identity.node && now.identity.groupId === groupId;
-    if (staged?.cutId !== described.id || !staged.complete || !isAlone || this.hasLapsed(described.id, node))
+    if (staged?.cutId !== described.id || !staged.complete || !isAlone || this.hasLapsed(described.id, node)) {
       return importEnded;
+    }
     const refused = this.restoreRefusal(request, node);
     if (refused !== null) return refused;
     lifecycle.stop();

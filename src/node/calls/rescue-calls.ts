@@ -146,7 +146,8 @@ export class RescueCalls {
   private inspect(): Inspection {
     const { lifecycle, ctx, env } = this.host;
     const { sql } = ctx.storage;
-    let [node, trouble]: [Node | undefined, string | null] = [undefined, null];
+    let node: Node | undefined;
+    let trouble: string | null;
     try {
       node = lifecycle.resume()?.node;
       const { failed, paused } = node?.status() ?? {};

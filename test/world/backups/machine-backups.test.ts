@@ -108,7 +108,10 @@ test.each([
     expect(await books.trigger()).toEqual(["b"]);
     await books.pass(120_000);
     let calls = 0;
-    books.network.rules.add(() => ((calls += 1), null));
+    books.network.rules.add(() => {
+      calls += 1;
+      return null;
+    });
     expect(await books.trigger()).toEqual([]);
     await books.pass(dayMs);
     expect([calls, books.r2.calls.length, await books.findings()]).toEqual([0, 0, []]);
@@ -126,8 +129,9 @@ test.each(seeds({ share: 4, all: 200 }))("no acknowledged write stays without a 
     const running: Promise<unknown>[] = [];
     for (let step = 0; step < 25; step += 1) {
       const event = random.pick(["write", "write", "write", "trigger", "trigger", "stop", "heal", "crash", "bucket"]);
-      if (event === "write")
+      if (event === "write") {
         running.push(books.begin(books.caller(), (caller) => caller.propose(`${step}`)).catch(String));
+      }
       if (event === "trigger") {
         const trigger = books.begin(books.caller(), ({ env }) =>
           runObjectBackups({ ...env, BOOK: env.RAFT_NODE } as Env),
@@ -228,13 +232,14 @@ test("each write that is acknowledged during a restore is in the backup before i
     await books.trigger();
     books.r2.fake.delayMs = (method) => (method === "put" ? 20_000 : 0);
     const acknowledged: string[] = [];
-    let isRestoring = true as boolean;
+    const restored = new AbortController();
     const writing = books.begin(books.caller(), async (caller) => {
-      for (let at = 0; isRestoring; at += 1)
+      for (let at = 0; !restored.signal.aborted; at += 1) {
         await caller.propose(`${at}`).then(() => acknowledged.push(`${at}`), String);
+      }
     });
     const { saved } = await books.restore();
-    isRestoring = false;
+    restored.abort();
     await books.finish(writing);
     const after = await books.texts();
     await books.restore(`name=own&backup=${saved?.id}`);

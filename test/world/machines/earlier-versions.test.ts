@@ -1,6 +1,7 @@
 /** Tests restores of earlier versions into groups in trouble, against a twin that was migrated in place. */
 
 import { expect, test } from "vitest";
+import { type ApiError, returning } from "../../../src/cluster/base/errors.ts";
 import { allTables, exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import type { Sql, StateMachine } from "../../../src/state-machine.ts";
@@ -173,7 +174,7 @@ test.each(cases)(
       const state = (): unknown => [ids.map((id) => story.contentOf(group, id)), story.used];
       const before = state();
       for (const [key, [, , reason]] of Object.entries(unfit)) {
-        const error: unknown = await story.restore(key, group).catch((thrown: unknown) => thrown);
+        const error: unknown = await story.restore(key, group).catch(returning());
         expect(error).toMatchObject({
           code: "invalid_body",
           ambiguous: false,
@@ -238,7 +239,7 @@ test("wherever the restore of such a group ends, it never serves an empty state,
         .catch(String);
       await story.pass(afterMs);
       caller.actor.alive = false;
-      outcomes.add(await story.send("SELECT * FROM t0").catch(({ code }: { code: string }) => code));
+      outcomes.add(await story.send("SELECT * FROM t0").catch((error: unknown) => (error as ApiError).code));
       await story.restore("earlier");
       await story.pass(90_000);
       for (const id of ids) expect(story.contentOf("own", id)).toEqual(restored);
