@@ -68,8 +68,8 @@ export class Books extends World {
   /** Further bindings of the Worker's isolates. */
   others: object = {};
 
-  constructor(kind: Kind, { seed = 1, vars = {}, binding = "BOOK" } = {}) {
-    super({ ...usualSettings, seed, nodeClass: codeOf(kind, "sound"), vars });
+  constructor(kind: Kind, { seed = 1, vars = {}, binding = "BOOK", mayDiffer = false } = {}) {
+    super({ ...usualSettings, seed, nodeClass: codeOf(kind, "sound"), vars, mayDiffer });
     this.timeline.isTracing = false;
     [this.kind, this.bindingName] = [kind, binding];
   }

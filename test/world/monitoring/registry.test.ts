@@ -172,6 +172,16 @@ test("a group serves as quickly while its registry hangs, health is not ok, and 
   expect(await firstCall(true)).toBeCloseTo(await firstCall(false), -1);
 });
 
+test("a state machine in dispute is named", () =>
+  play(new Books("machine", { mayDiffer: true }), async (books) => {
+    await books.place("acme");
+    await books.sleep(minute);
+    for (const id of ["n2", "n3"]) books.object(`acme/${id}`).sql.exec("UPDATE orders SET text = ?", id);
+    for (let calls = 0; calls < 100 && (await books.place("acme")); calls += 1) await books.sleep(200);
+    await books.sleep(3000);
+    expect(await books.findings()).toContain("BOOK/acme data_disputed");
+  }));
+
 test("a failure that only its caller had is a warning until a check has asked the nodes", () =>
   play(new Books("machine"), async (books) => {
     await books.place("acme");
