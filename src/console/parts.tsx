@@ -2,7 +2,9 @@
 
 import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { useUnsaved } from "./leaving.ts";
 import { messageOf } from "./session.ts";
+import { type Runner, useWork, type Work } from "./work.ts";
 
 /** Shows the error, if any. */
 export function Problem({
@@ -55,23 +57,29 @@ interface ConfirmOptions {
   readonly action?: string;
   readonly kind?: "main" | "danger";
   /** Performs the action. If it throws, the dialog shows the error. Otherwise the dialog closes. */
-  readonly perform?: () => Promise<unknown>;
+  readonly perform?: (work: Work) => Promise<unknown>;
+  /**
+   * Says how to finish the action after Cancel has stopped it. Without it, the action can't be stopped, and the dialog
+   * says so.
+   */
+  readonly toFinish?: string;
+  /** Whether closing the dialog would discard an edit. */
+  readonly isUnsaved?: boolean;
   readonly close: () => void;
 }
 
-/** Confirms an action, and shows its error. */
-export function Dialog({ title, children, action, kind = "main", perform, close }: ConfirmOptions): VNode | null {
+/** Confirms an action, and stays open for as long as it runs. */
+export function Dialog(options: ConfirmOptions): VNode | null {
+  const { title, children, action, kind = "main", perform, toFinish, isUnsaved = false, close } = options;
   const dialog = useRef<HTMLDialogElement>(null);
-  const [problem, setProblem] = useState<unknown>();
-  const [isBusy, setBusy] = useState(false);
-  const isGone = useRef(false);
+  const work = useWork();
+  const { phase, isBusy } = work;
+  const mayDiscard = useUnsaved(isUnsaved && !isBusy && phase !== "late");
   useEffect(() => {
     const element = dialog.current;
     const opener = document.activeElement;
     element?.showModal();
     return () => {
-      // The element's `close` event fires later, when another dialog may be open. It must not close that one.
-      isGone.current = true;
       // The dialog is closed first, because no element outside it can get the focus while it is open.
       element?.close();
       if (opener instanceof HTMLElement) opener.focus();
@@ -79,32 +87,68 @@ export function Dialog({ title, children, action, kind = "main", perform, close 
   }, []);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
-    setBusy(true);
-    setProblem(undefined);
-    try {
-      await perform?.();
-      close();
-    } catch (error) {
-      setProblem(error);
-      setBusy(false);
-    }
+    if (await work.run(async (given) => perform?.(given))) close();
   };
+  const cancel = (): void => {
+    if (isBusy) {
+      if (toFinish !== undefined) work.stop();
+    } else if (mayDiscard()) close();
+  };
+  const escape = (event: Event): void => {
+    event.preventDefault();
+    cancel();
+  };
+  // Browsers close a dialog at the second Escape, even if the event is prevented.
+  const reopen = (): void => (dialog.current?.isConnected === true ? dialog.current.showModal() : undefined);
+  const isOffered = action !== undefined && phase !== "late";
   return (
-    <dialog ref={dialog} onClose={() => isGone.current || close()} aria-labelledby="dialog-title">
+    <dialog
+      ref={dialog}
+      onCancel={(event) => event.target === dialog.current && escape(event)}
+      onClose={reopen}
+      aria-labelledby="dialog-title"
+    >
       <form onSubmit={(event) => void submit(event)}>
         <h2 id="dialog-title">{title}</h2>
-        {children}
-        <Problem error={problem} />
+        <fieldset class="contents" disabled={isBusy}>
+          {children}
+        </fieldset>
+        <Progress work={work} toFinish={toFinish} />
         <div class="actions">
-          <Button onClick={close}>{action === undefined ? "Close" : "Cancel"}</Button>
-          {action !== undefined && (
+          {isOffered && toFinish === undefined && <small class="muted">Once begun, this can't be stopped.</small>}
+          <Button onClick={cancel} disabled={isBusy && (toFinish === undefined || phase === "stopping")}>
+            {isOffered && phase !== "stopped" ? "Cancel" : "Close"}
+          </Button>
+          {isOffered && (
             <button class={`button ${kind}`} disabled={isBusy}>
-              {isBusy ? "Working…" : action}
+              {phase === "stopping" ? "Stopping…" : isBusy ? "Working…" : action}
             </button>
           )}
         </div>
       </form>
     </dialog>
+  );
+}
+
+/** Shows how far work has got, and why it has ended early. */
+export function Progress({ work, toFinish }: { readonly work: Runner; readonly toFinish?: string | undefined }): VNode {
+  const { phase, progress, error } = work;
+  const sentences =
+    phase === "late"
+      ? ["The action was complete before it could be stopped."]
+      : phase === "stopped"
+        ? ["Stopped.", progress, toFinish]
+        : [progress];
+  const text = sentences.filter((sentence) => sentence !== undefined).join(" ");
+  return (
+    <>
+      {text !== "" && (
+        <p class="notice" role="status">
+          {text}
+        </p>
+      )}
+      <Problem error={error} />
+    </>
   );
 }
 

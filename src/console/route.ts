@@ -1,6 +1,7 @@
 /** The route of the console: a view and its parameters, in the fragment of the URL. */
 
 import { useLayoutEffect, useState } from "preact/hooks";
+import { mayLeave } from "./leaving.ts";
 
 export interface Route {
   readonly view: string;
@@ -28,7 +29,10 @@ export function useRoute(): Route {
   const [route, setRoute] = useState(() => routeOf(location.hash));
   // An ordinary effect runs a frame after the first render, and would miss a change of the address in between.
   useLayoutEffect(() => {
-    const follow = (): void => setRoute(routeOf(location.hash));
+    const follow = ({ oldURL }: HashChangeEvent): void => {
+      if (mayLeave()) setRoute(routeOf(location.hash));
+      else history.pushState(null, "", oldURL);
+    };
     addEventListener("hashchange", follow);
     return () => removeEventListener("hashchange", follow);
   }, []);
