@@ -26,7 +26,7 @@ export function carryingEffects(): (page: Page) => readonly Page[] {
     const { columns } = page;
     const rows = decodePage(page.exact)[2]?.rows ?? [];
     if (page.table === schedulesTable.name) {
-      for (const row of rows) copied.add(copiedEffectId(String(row[columns.indexOf("method")])));
+      for (const row of rows) copied.add(copiedEffectId(row[columns.indexOf("method")] as string));
       return [page];
     }
     const pending = rows.filter((row) => !copied.has(row[columns.indexOf("id")]));

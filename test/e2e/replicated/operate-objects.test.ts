@@ -139,6 +139,13 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("button", { name: "Back up now" }).click();
     await page.getByRole("button", { name: "Restore…" }).click();
     await visitRoom(cluster, markup, "second");
+    const effects = [{ id: "key-1", target: "queue MAIL" }];
+    const error = { code: "effects_pending", message: "", ambiguous: false, count: 1, effects };
+    await page.route(/ROOM\/restore\?(?!.*effects=drop)/, (route) => route.fulfill({ status: 409, json: { error } }));
+    await page.getByRole("button", { name: "Replace its data" }).click();
+    await page.getByRole("cell", { name: "key-1" }).waitFor();
+    await expectAccessible();
+    await page.getByLabel("Pending effects").selectOption("drop");
     await page.getByRole("button", { name: "Replace its data" }).click();
     await page.getByText("Before a restore").waitFor();
     expect(await visitRoom(cluster, markup)).toEqual(["first"]);

@@ -37,7 +37,7 @@ export class Ending {
     await this.use(async ({ $admin, run }) => {
       const exported = await $admin.export();
       await run(adding);
-      await $admin.restore(exported);
+      await $admin.restore(exported, { effects: "send" });
     });
     await this.audit();
   }

@@ -38,6 +38,7 @@ function take(sql: NodeSql, page: ImportStep) {
     sql,
     recorder,
     capture: new RowCapture(sql, recorder),
+    parts: {} as never,
     runner: { undone: () => expect.unreachable() },
   };
   const changes = recorder.begin();

@@ -47,6 +47,7 @@ function classOf({ first = tables, history = [], hasMigrator = false, base = Rep
     }
 
     mail(text: string): void {
+      // oxlint-disable-next-line unicorn/no-thenable -- it names a method
       this.after({ queue: "MAIL", message: text, then: "mailed", withinMs: 600_000 });
     }
 
@@ -76,8 +77,9 @@ function classOf({ first = tables, history = [], hasMigrator = false, base = Rep
       void ctx.blockConcurrencyWhile(async () => {
         this.run("CREATE TABLE IF NOT EXISTS schema_migrations (step INTEGER PRIMARY KEY)");
         const done = this.sql.exec("SELECT 1 FROM schema_migrations").toArray().length;
-        for (const step of [first, ...history].slice(done))
+        for (const step of [first, ...history].slice(done)) {
           this.run(`${step}; INSERT INTO schema_migrations VALUES (NULL)`);
+        }
         await Promise.resolve();
       });
     }
@@ -100,7 +102,7 @@ class Books extends Rooms {
   }
 
   book<Result>(name: string, call: (book: Book & { $admin: ObjectAdmin }) => Result): Promise<Awaited<Result>> {
-    return this.room(name, async (room) => await call(room as never));
+    return this.room(name, (room) => Promise.resolve(call(room as never)));
   }
 
   /** With `isLarge`, they have more than a megabyte. */
@@ -165,7 +167,7 @@ const refusalCases = Object.keys(refusals).flatMap((cause, at) =>
 test.each(refusalCases)(
   "a restore that is refused for %s changes nothing (%s object, %s)",
   async (cause, state, door) => {
-    const [source, present, error] = refusals[cause] ?? [{}, {}, /./];
+    const [source, present, message] = refusals[cause] ?? [{}, {}, /./];
     const isLarge = cause === "a row that conflicts" || new Random(1, cause + state).chance(0.25);
     const vars = { MAIL: { send: () => Promise.reject(new Error("down")) } };
     // The backup comes from an earlier deployment, so the object can be in any state.
@@ -190,21 +192,22 @@ test.each(refusalCases)(
         await world.http("objects/ROOM"),
       ];
       const before = await look();
-      if (door === "raftctl") {
-        expect(await world.raftctl(`objects restore ROOM a --backup ${id} --yes`)).toMatch(/exit 1$/);
-      } else {
-        const thrown =
-          door === "HTTP"
-            ? (Reflect.get(await world.restore(`name=a&backup=${id}`), "error") as Error)
-            : await world.book("a", (book) => book.$admin.restoreFrom(bucket.binding, key).catch((one: Error) => one));
-        expect(thrown?.message).toMatch(error);
-        expect(thrown).not.toMatchObject({ ambiguous: true });
-      }
+      const attempts = {
+        raftctl: () => world.raftctl(`objects restore ROOM a --backup ${id} --yes`),
+        HTTP: async () => Reflect.get(await world.restore(`name=a&backup=${id}`), "error") as unknown,
+        $admin: () =>
+          world.book("a", (book) => book.$admin.restoreFrom(bucket.binding, key).catch((error: unknown) => error)),
+      };
+      const outcome = await attempts[door]();
+      expect(door === "raftctl" ? outcome : (outcome as Error).message).toMatch(
+        door === "raftctl" ? /exit 1$/ : message,
+      );
+      expect(Object(outcome)).not.toMatchObject({ ambiguous: true });
       await world.sleep(120_000);
       expect(await look()).toEqual(before);
       expect(world.leftovers).toEqual([]);
       const write = world.book("a", (book) => book.run("INSERT INTO spare VALUES (1)"));
-      expect(await write.catch((one: { code: string }) => one.code)).toBe(
+      expect(await write.catch((error: unknown) => (error as { code: string }).code)).toBe(
         state === "deleted" ? "group_deleted" : undefined,
       );
     });
@@ -248,15 +251,13 @@ test.each(seedsUpTo(10))(
         from,
         accident === "failing" ? picky : `${history[from]}; DELETE FROM tags; CREATE TABLE junk (a)`,
       );
-      if (accident !== "asleep") {
-        world.release(at(bad));
-        const call = world.book("a", (book) => book.mailed()).then(() => "ran", String);
-        expect(await call).toMatch(accident === "failing" ? "CHECK" : "ran");
-      }
+      if (accident !== "asleep") world.release(at(bad));
+      const call = world.book("a", (book) => book.mailed()).then(() => "ran", String);
+      expect(await call).toMatch(accident === "failing" ? "CHECK" : "ran");
       if (accident === "deleted") await world.book("a", (book) => book.$admin.delete());
       if (accident !== "failing") world.release(at(accident === "rolled back" ? history.slice(0, from) : history));
       const restored = await world.restore(`name=a&backup=${id}`);
-      expect(restored, JSON.stringify(restored)).toMatchObject({
+      expect(restored).toMatchObject({
         status: 200,
         saved: accident === "deleted" ? null : {},
       });
@@ -353,24 +354,24 @@ test.each(seedsUpTo(8))("the effects of a backup are listed, and then sent once 
     await world.sleep(wereSent ? 7_200_000 : 5000);
     expect(sent.splice(0)).toEqual(wereSent ? texts : []);
     isUp = false;
-    if (door === "export") {
-      const facts = {
-        count: texts.length,
-        effects: expect.arrayContaining(
-          ids.map(({ id }) => ({ id, target: "queue MAIL", method: "mailed" })),
-        ) as unknown,
-      };
-      await expect(world.book("a", (book) => book.$admin.restore(exported))).rejects.toMatchObject({
-        code: "effects_pending",
-        facts,
-      });
-      await world.book("a", (book) => book.$admin.restore(exported, { effects: choice }));
-    } else {
-      const refused = await world.raftctl(`${door} --yes`);
-      for (const { id } of ids) expect(refused).toContain(`queue MAIL, idempotency key ${id}`);
-      expect(refused).toMatch(/exit 1$/);
-      expect(await world.raftctl(`${door} --yes --effects ${choice}`)).toMatch(/exit 0$/);
-    }
+    /** Returns the listed effects, and how the attempt has ended. */
+    const attempt = async (effects?: "send" | "drop"): Promise<string> => {
+      if (door !== "export") return await world.raftctl(`${door} --yes${effects ? ` --effects ${effects}` : ""}`);
+      return await world
+        .book("a", (book) => book.$admin.restore(exported, { effects }))
+        .then(
+          () => "exit 0",
+          (error: unknown) => {
+            const { code, facts } = error as { code: string; facts: { effects: { id: string; target: string }[] } };
+            const lines = facts.effects.map(({ id, target }) => `${target}, idempotency key ${id}`);
+            return `${lines.join("\n")}\n${code === "effects_pending" ? "exit 1" : code}`;
+          },
+        );
+    };
+    const refused = await attempt();
+    for (const { id } of ids) expect(refused).toContain(`queue MAIL, idempotency key ${id}`);
+    expect(refused).toMatch(/exit 1$/);
+    expect(await attempt(choice)).toMatch(/exit 0$/);
     await world.sleep(10_000);
     const pending = world.object("a/n1").sql.exec("SELECT id FROM replicated_effects").toArray();
     expect(pending).toEqual(choice === "send" ? ids : []);
