@@ -42,7 +42,7 @@ function take(sql: NodeSql, page: ImportStep) {
     runner: { undone: () => expect.unreachable() },
   };
   const changes = recorder.begin();
-  expect(sql.transaction(() => importPages(host, [page], { clusterMs: 0, timeMs: 0 }))).toBe(1);
+  expect(sql.transaction(() => importPages(host, [page], { clusterMs: 0, timeMs: 0 } as never))).toBe(1);
   return changes;
 }
 

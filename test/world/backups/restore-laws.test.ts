@@ -397,7 +397,7 @@ test("0.9.0 restores an export with pending effects without them, as it does its
     const whole = await world.book("a", (book) => book.$admin.export());
     world.release(classOf({ base: previous.Replicated }));
     for (const [name, exported] of Object.entries({ stream, whole })) {
-      const env = world.envOf("a/n1") as unknown as { ROOM: never };
+      const env = Reflect.get(world, "env") as { ROOM: never };
       await world.rooms(() => previous.replicas(env.ROOM, env).get(name).$admin.restore(exported));
       await world.sleep(2000);
       expect(world.contentOf(name)).toEqual(world.contentOf("a"));
