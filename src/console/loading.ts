@@ -7,19 +7,31 @@ export interface Loaded<Value> {
   readonly value: Value | undefined;
   readonly error: unknown;
   readonly isLoading: boolean;
+  /** When the value arrived. Null without a value. */
+  readonly readAt: Date | null;
+  /** The pause before the next attempt. Null if the view has stopped looking, so that only `reload` renews the value. */
+  readonly pauseMs: number | null;
   readonly reload: () => void;
+}
+
+interface State<Value> {
+  readonly key: string;
+  readonly value?: Value;
+  readonly error?: unknown;
+  readonly readAt?: Date;
+  readonly pauseMs?: number | null;
 }
 
 /**
  * @param key loads again when it changes
- * @param everyMs repeats after this time, given the latest value. Null: never
+ * @param everyMs repeats after this time, given the new value, or undefined after a failure. Null: never
  */
 export function useLoaded<Value>(
   load: () => Promise<Value>,
   key: string,
   everyMs: (value: Value | undefined) => number | null = () => null,
 ): Loaded<Value> {
-  const [state, setState] = useState<{ key: string; value?: Value; error?: unknown }>({ key });
+  const [state, setState] = useState<State<Value>>({ key });
   const [isLoading, setLoading] = useState(true);
   const [reloads, setReloads] = useState(0);
   const latest = useRef({ load, everyMs });
@@ -30,17 +42,16 @@ export function useLoaded<Value>(
     let timer: ReturnType<typeof setTimeout> | undefined;
     const run = async (): Promise<void> => {
       setLoading(true);
-      let value: Value | undefined;
+      let outcome: Omit<State<Value>, "key">;
       try {
-        const loaded = await latest.current.load();
-        value = loaded;
-        if (!isOver) setState({ key, value: loaded });
+        outcome = { value: await latest.current.load(), readAt: new Date(), error: undefined };
       } catch (error) {
-        if (!isOver) setState((before) => ({ ...(before.key === key ? before : { key }), error }));
+        outcome = { error };
       }
       if (isOver) return;
+      const pauseMs = latest.current.everyMs(outcome.value);
+      setState((before) => ({ ...(before.key === key && before), ...outcome, key, pauseMs }));
       setLoading(false);
-      const pauseMs = latest.current.everyMs(value);
       if (pauseMs !== null) timer = setTimeout(whenVisible, pauseMs);
     };
     /** A hidden page sends no requests. */
@@ -57,6 +68,6 @@ export function useLoaded<Value>(
   }, [key, reloads]);
 
   const reload = useCallback(() => setReloads((before) => before + 1), []);
-  const isCurrent = state.key === key;
-  return { value: isCurrent ? state.value : undefined, error: isCurrent ? state.error : undefined, isLoading, reload };
+  const { value, error, readAt = null, pauseMs = null }: State<Value> = state.key === key ? state : { key };
+  return { value, error, isLoading, readAt, pauseMs, reload };
 }
