@@ -1,114 +1,159 @@
-/**
- * Shows locks, elections and leases with their holders and waiters.
- *
- * The store keeps each lock or election as a queue of keys in one folder, such as `locks/job/`. Each key is a waiter.
- * The oldest one is the holder, and its creation revision is the fencing token. This view of the console lists those
- * folders, and lets a user with write access release a lock, end a leadership or revoke a lease.
- */
+/** Shows locks, elections and leases, and lets a user with write access release, end or revoke one. */
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { type Lease, RaftError } from "../client/index.ts";
+import { useRef, useState } from "preact/hooks";
+import { type GroupState, type Lease, RaftError } from "../client/index.ts";
+import { idlePauseMs, pauseAfter, whyIdle } from "./cluster/watching.ts";
 import { shownName } from "./data/names.ts";
-import { hasPath, listFolder, readOldest } from "./data/store.ts";
-import { textIn } from "./data/values.ts";
+import { hasPath } from "./data/store.ts";
 import { formatCount, formatDuration, formatTime, plural } from "../support/format.ts";
-import { useLoaded } from "./loading.ts";
+import { Freshness } from "./freshness.tsx";
+import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Dialog, Problem, Waiting } from "./parts.tsx";
+import { type Queue, type QueueKind, type Queues, readQueues, type Waiter } from "./queues.ts";
 import { mayWrite } from "./rights.ts";
 import { linkTo } from "./route.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
 
-/** The holder, or a client that waits. */
-interface Waiter {
-  readonly key: string;
-  /** The fencing token. */
-  readonly token: number;
-  /** The value that the client has supplied. */
-  readonly label: string;
-  /** The time at which it joined the queue. */
-  readonly since: Date | null;
+interface LeaseList {
+  readonly total: number;
+  readonly shown: readonly (Lease & { readonly endsAtMs: number })[];
 }
 
-interface Queue {
-  readonly name: string;
-  /** The oldest waiters, in order. The first one holds the lock, or leads. */
-  readonly waiters: readonly Waiter[];
-  readonly count: number;
-  /** The time until the holder's lease ends. Null if it has ended, or if the user may not read it. */
-  readonly remainingMs: number | null;
+interface Reading {
+  readonly state: GroupState;
+  readonly limit: number;
+  readonly locks: Queues;
+  readonly elections: Queues;
+  /** Null if the user may not list them. */
+  readonly leases: LeaseList | null;
 }
 
 const shownAtOnce = 50;
-const shownWaiters = 6;
+const intervalMs = 3000;
 
 export function CoordinationView({ session }: { readonly session: Session }): VNode | null {
+  const [limit, setLimit] = useState(shownAtOnce);
+  const loaded = useReading(session, limit);
+  const { value, error, readAt, reload } = loaded;
+  const showMore = (): void => {
+    setLimit(limit + shownAtOnce);
+    reload();
+  };
+  const shared = { session, readMs: readAt?.getTime() ?? 0, reload, showMore };
   return (
     <>
       <h1 class="unseen">Coordination</h1>
-      <Queues session={session} kind="locks" title="Locks" empty="No lock is held." />
-      <Queues session={session} kind="elections" title="Elections" empty="There are no elections." />
-      {session.rights.prefixes.length === 0 && <Leases session={session} />}
+      <Freshness of={loaded} why={whyIdle} name="locks" />
+      {value === undefined && error === undefined && <Waiting />}
+      {value && <QueueList {...shared} kind="locks" queues={value.locks} />}
+      {value && <QueueList {...shared} kind="elections" queues={value.elections} />}
+      {value?.leases && <Leases {...shared} leases={value.leases} />}
     </>
   );
 }
 
-interface QueueOptions {
-  readonly session: Session;
-  readonly kind: "locks" | "elections";
-  readonly title: string;
-  readonly empty: string;
+/** A read of keys keeps a group awake. So this polls the status, and reads keys only after a commit or a lease's end. */
+function useReading(session: Session, limit: number): Loaded<Reading> {
+  const last = useRef<Reading | null>(null);
+  const read = async (): Promise<Reading> => {
+    const state = await session.admin.status();
+    const { available, findings, summary } = state.health;
+    if (!available && findings[0]?.code !== "no_leader") throw new Error(`The group is unavailable. ${summary}`);
+    const before = last.current;
+    const isSame = available && before?.limit === limit && before.state.commit_index === state.commit_index;
+    if (isSame && endsIn(before).every((endMs) => endMs === null || endMs > Date.now())) return { ...before, state };
+    const [locks, elections, leases] = await Promise.all([
+      readQueues(session, "locks", limit),
+      readQueues(session, "elections", limit),
+      session.rights.prefixes.length === 0 ? readLeases(session, limit) : null,
+    ]);
+    last.current = { state, limit, locks, elections, leases };
+    return last.current;
+  };
+  return useLoaded(
+    read,
+    session.group,
+    (reading) => pauseAfter(reading?.state, intervalMs) ?? (reading && endsIn(reading).length > 0 ? idlePauseMs : null),
+  );
 }
 
-function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
-  const queues = useLoaded(() => readQueues(session, kind), session.group);
+function endsIn({ locks, elections, leases }: Reading): (number | null)[] {
+  return [...locks.shown, ...elections.shown, ...(leases?.shown ?? [])].map(({ endsAtMs }) => endsAtMs);
+}
+
+interface ListOptions {
+  readonly session: Session;
+  /** The time of the reading. */
+  readonly readMs: number;
+  readonly reload: () => void;
+  readonly showMore: () => void;
+}
+
+function timeLeft(endsAtMs: number | null, readMs: number): string {
+  return endsAtMs === null ? "–" : formatDuration(Math.max(0, endsAtMs - readMs));
+}
+
+const words = {
+  locks: { title: "Locks", one: "lock", holder: "Holder", empty: "No lock is held.", end: "Release…" },
+  elections: {
+    title: "Elections",
+    one: "election",
+    holder: "Leader",
+    empty: "There are no elections.",
+    end: "End term…",
+  },
+};
+
+function QueueList({
+  session,
+  kind,
+  queues: { shown, isCut, hasOrdinaryKeys },
+  readMs,
+  reload,
+  showMore,
+}: ListOptions & { readonly kind: QueueKind; readonly queues: Queues }): VNode {
   const [ended, setEnded] = useState<{ readonly name: string; readonly holder: Waiter } | null>(null);
+  const text = words[kind];
+  const rows = shown.map((queue) => {
+    const { name, holder } = queue;
+    const mayEnd = holder !== null && mayWrite(session.rights) && hasPath(name);
+    const actions = mayEnd && (
+      <Button kind="risky" onClick={() => setEnded({ name, holder })} of={shownName(name)}>
+        {text.end}
+      </Button>
+    );
+    const cells = [
+      shownName(name),
+      <Holder session={session} queue={queue} />,
+      holder?.token ?? "–",
+      timeLeft(queue.endsAtMs, readMs),
+      <Line session={session} queue={queue} />,
+    ];
+    return { key: name, cells, ...(actions && { actions }) };
+  });
   return (
     <section>
-      <div class="heading">
-        <h2>{title}</h2>
-        <Button onClick={queues.reload} of={kind}>
-          Refresh
-        </Button>
-      </div>
-      <Problem error={queues.error} />
-      {queues.value === undefined && queues.error === undefined && <Waiting />}
-      {queues.value?.length === 0 && <p class="empty">{empty}</p>}
-      {queues.value !== undefined && queues.value.length > 0 && (
-        <Table
-          columns={["Name", kind === "locks" ? "Holder" : "Leader", "Fencing token", "Expires in", "Waiting"]}
-          rows={queues.value.map(({ name, waiters: [first, ...waiting], count, remainingMs }) => ({
-            key: name,
-            cells: [
-              shownName(name),
-              first === undefined ? "none" : <Client session={session} waiter={first} />,
-              first?.token ?? "–",
-              remainingMs === null ? "–" : formatDuration(remainingMs),
-              waiting.length === 0 ? (
-                "none"
-              ) : (
-                <ol class="queue">
-                  {waiting.map((waiter) => (
-                    <li key={waiter.key}>
-                      <Client session={session} waiter={waiter} />
-                    </li>
-                  ))}
-                  {count > shownWaiters && <li>and {formatCount(count - shownWaiters)} more</li>}
-                </ol>
-              ),
-            ],
-            ...(first !== undefined &&
-              mayWrite(session.rights) &&
-              hasPath(name) && {
-                actions: (
-                  <Button kind="risky" onClick={() => setEnded({ name, holder: first })} of={shownName(name)}>
-                    {kind === "locks" ? "Release…" : "End term…"}
-                  </Button>
-                ),
-              }),
-          }))}
-        />
+      <h2>{text.title}</h2>
+      {rows.length === 0 && !isCut && <p class="empty">{text.empty}</p>}
+      {rows.length > 0 && (
+        <Table columns={["Name", text.holder, "Fencing token", "Expires in", "Waiting"]} rows={rows} />
+      )}
+      {isCut && (
+        <p class="muted">
+          The list is cut after {plural(rows.length, text.one)}.{" "}
+          <Button onClick={showMore} of={kind}>
+            Show more
+          </Button>
+        </p>
+      )}
+      {hasOrdinaryKeys && (
+        <p class="muted">
+          The folder <a href={linkTo("data", { group: session.group, prefix: `${kind}/` })}>{kind}/</a> also has
+          ordinary keys, which are not shown here. A key below <code>{kind}/NAME/</code> blocks the {text.one} of that
+          name.
+        </p>
       )}
       {ended !== null && (
         <Release
@@ -117,11 +162,36 @@ function Queues({ session, kind, title, empty }: QueueOptions): VNode | null {
           {...ended}
           close={() => {
             setEnded(null);
-            queues.reload();
+            reload();
           }}
         />
       )}
     </section>
+  );
+}
+
+function Holder({ session, queue: { holder, obstacle } }: { readonly session: Session; readonly queue: Queue }): VNode {
+  if (holder !== null) return <Client session={session} waiter={holder} />;
+  const key = obstacle ?? "";
+  return (
+    <span>
+      none, blocked by the ordinary key <a href={linkTo("data", { group: session.group, key })}>{shownName(key)}</a>
+    </span>
+  );
+}
+
+function Line({ session, queue }: { readonly session: Session; readonly queue: Queue }): VNode {
+  const { waiting, waitingCount } = queue;
+  if (waitingCount === 0) return <>none</>;
+  return (
+    <ol class="queue">
+      {waiting.map((waiter) => (
+        <li key={waiter.key}>
+          <Client session={session} waiter={waiter} />
+        </li>
+      ))}
+      {waitingCount > waiting.length && <li>and {formatCount(waitingCount - waiting.length)} more</li>}
+    </ol>
   );
 }
 
@@ -163,117 +233,94 @@ function Client({ session, waiter }: { readonly session: Session; readonly waite
   );
 }
 
-/** Waiters are keys below `locks/` and `elections/`, where a slash in a name is encoded. */
-async function readQueues(session: Session, kind: "locks" | "elections"): Promise<readonly Queue[]> {
-  const { prefixes } = session.rights;
-  const names = prefixes.length === 0 ? [""] : prefixes.map((prefix) => encodeName(prefix));
-  const pages = await Promise.all(names.map((name) => listFolder(session, { prefix: `${kind}/${name}` })));
-  const folders = new Set(pages.flatMap((page) => page.folders));
-  return await Promise.all(
-    Array.from(folders)
-      .slice(0, shownAtOnce)
-      .map((folder) => readQueue(session, kind, folder)),
-  );
-}
-
-function encodeName(name: string): string {
-  return name.replaceAll("%", "%25").replaceAll("/", "%2F");
-}
-
-async function readQueue(session: Session, kind: string, folder: string): Promise<Queue> {
-  const [{ items, count }, page] = await Promise.all([
-    readOldest(session, folder, shownWaiters),
-    // Only a list has the time at which each key was written.
-    listFolder(session, { prefix: folder }),
-  ]);
-  const times = new Map(page.items.map((item) => [item.name, item.updatedAt]));
-  const waiters = items.map(({ name, value, createRevision }) => {
-    const text = textIn(value ?? new Uint8Array(0)) ?? "";
-    return {
-      key: name,
-      token: createRevision,
-      label: text === "" ? `client ${createRevision}` : text,
-      since: times.get(name) ?? null,
-    };
-  });
-  const lease = items[0]?.lease ?? null;
-  const terms = lease === null ? null : await session.admin.getLease(lease).catch(() => null);
-  return {
-    name: decodeURIComponent(folder.slice(kind.length + 1, -1)),
-    waiters,
-    count,
-    remainingMs: terms?.remaining_ms ?? null,
-  };
-}
-
-function Leases({ session }: { readonly session: Session }): VNode | null {
-  const leases = useLoaded(() => readLeases(session), session.group);
-  const [revoked, setRevoked] = useState<Lease | null>(null);
+function Leases({
+  session,
+  leases: { total, shown },
+  readMs,
+  reload,
+  showMore,
+}: ListOptions & { readonly leases: LeaseList }): VNode {
+  const [revoked, setRevoked] = useState<string | null>(null);
   return (
     <section>
       <h2>Leases</h2>
-      <Problem error={leases.error} retry={leases.reload} />
-      {leases.value === undefined && leases.error === undefined && <Waiting />}
-      {leases.value?.total === 0 && <p class="empty">There are no leases.</p>}
-      {leases.value !== undefined && leases.value.total > 0 && (
-        <>
-          <Table
-            columns={["Lease", "Expires in", "Granted for", "Keys"]}
-            numbers={["Expires in", "Granted for", "Keys"]}
-            rows={leases.value.shown.map((lease) => ({
-              key: lease.id,
-              cells: [
-                lease.id,
-                formatDuration(lease.remaining_ms),
-                formatDuration(lease.granted_ttl_ms),
-                lease.keys.length,
-              ],
-              ...(mayWrite(session.rights) && {
-                actions: (
-                  <Button kind="risky" onClick={() => setRevoked(lease)} of={`lease ${lease.id}`}>
-                    Revoke…
-                  </Button>
-                ),
-              }),
-            }))}
-          />
-          {leases.value.total > shownAtOnce && (
-            <p class="muted">
-              The first {shownAtOnce} of {plural(leases.value.total, "lease")}.
-            </p>
-          )}
-        </>
+      {total === 0 ? (
+        <p class="empty">There are no leases.</p>
+      ) : (
+        <Table
+          columns={["Lease", "Expires in", "Granted for", "Keys"]}
+          numbers={["Expires in", "Granted for", "Keys"]}
+          rows={shown.map(({ id, endsAtMs, granted_ttl_ms: grantedMs, keys }) => ({
+            key: id,
+            cells: [id, timeLeft(endsAtMs, readMs), formatDuration(grantedMs), keys.length],
+            ...(mayWrite(session.rights) && {
+              actions: (
+                <Button kind="risky" onClick={() => setRevoked(id)} of={`lease ${id}`}>
+                  Revoke…
+                </Button>
+              ),
+            }),
+          }))}
+        />
+      )}
+      {total > shown.length && (
+        <p class="muted">
+          The first {shown.length} of {plural(total, "lease")}.{" "}
+          <Button onClick={showMore} of="leases">
+            Show more
+          </Button>
+        </p>
       )}
       <p class="muted">
         Keys expire with their lease. The leases of locks, and of keys with their own TTL, are not shown.
       </p>
       {revoked !== null && (
-        <Dialog
-          title={`Revoke lease ${revoked.id}?`}
-          action="Revoke"
-          kind="danger"
-          perform={() => session.admin.request(`leases/${revoked.id}`, { method: "DELETE" })}
+        <Revocation
+          session={session}
+          id={revoked}
           close={() => {
             setRevoked(null);
-            leases.reload();
+            reload();
           }}
-        >
-          <p>
-            All its keys are deleted at once, and its locks are released. It had {plural(revoked.keys.length, "key")}{" "}
-            when this page was loaded.
-          </p>
-        </Dialog>
+        />
       )}
     </section>
   );
 }
 
-async function readLeases(session: Session): Promise<{ readonly total: number; readonly shown: readonly Lease[] }> {
-  const ids = (await session.admin.listLeases()).leases.map(({ id }) => id);
+interface RevocationOptions {
+  readonly session: Session;
+  readonly id: string;
+  readonly close: () => void;
+}
+
+/** Reads the lease again, because the list may be old. */
+function Revocation({ session: { admin }, id, close }: RevocationOptions): VNode {
+  const { value, error, reload } = useLoaded(() => admin.getLease(id), id);
+  return (
+    <Dialog
+      title={`Revoke lease ${id}?`}
+      {...(value !== undefined && { action: "Revoke" })}
+      kind="danger"
+      perform={() => admin.request(`leases/${id}`, { method: "DELETE" })}
+      close={close}
+    >
+      <p>
+        All its keys are deleted at once, and its locks are released.{" "}
+        {value !== undefined && `It has ${plural(value.keys.length, "key")}.`}
+      </p>
+      <Problem error={error} retry={reload} />
+    </Dialog>
+  );
+}
+
+async function readLeases({ admin }: Session, limit: number): Promise<LeaseList> {
+  const { leases } = await admin.listLeases();
   const found = await Promise.all(
-    ids.slice(0, shownAtOnce).map(async (id) => {
+    leases.slice(0, limit).map(async ({ id }) => {
       try {
-        return [await session.admin.getLease(id)];
+        const lease = await admin.getLease(id);
+        return [{ ...lease, endsAtMs: Date.now() + lease.remaining_ms }];
       } catch (error) {
         // It has ended meanwhile.
         if (error instanceof RaftError && error.code === "lease_not_found") return [];
@@ -281,5 +328,6 @@ async function readLeases(session: Session): Promise<{ readonly total: number; r
       }
     }),
   );
-  return { total: ids.length, shown: found.flat() };
+  const shown = found.flat();
+  return { total: leases.length - found.length + shown.length, shown };
 }

@@ -68,6 +68,6 @@ export function useLoaded<Value>(
   }, [key, reloads]);
 
   const reload = useCallback(() => setReloads((before) => before + 1), []);
-  const { value, error, readAt = null, pauseMs = null }: State<Value> = state.key === key ? state : { key };
-  return { value, error, isLoading, readAt, pauseMs, reload };
+  const { value, error, readAt, pauseMs = null }: State<Value> = state.key === key ? state : { key };
+  return { value, error, isLoading, readAt: readAt ?? null, pauseMs, reload };
 }

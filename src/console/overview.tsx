@@ -2,7 +2,7 @@
  * The first page: a group's nodes, health, keys and last backup, code to connect with, and its cost.
  *
  * An idle group has stopped its heartbeats so that its nodes can leave memory, and an open console must not keep it
- * awake. So the page polls the status only while the group is active, and counts the keys only once.
+ * awake. So the page stops polling the status of an idle group, and counts the keys only once.
  */
 
 import type { ComponentChildren, VNode } from "preact";
@@ -10,7 +10,9 @@ import { useState } from "preact/hooks";
 import { type Cost, type GroupState, RaftError } from "../client/index.ts";
 import { Findings } from "./cluster/findings.tsx";
 import { MemberDialog } from "./cluster/members.tsx";
-import { headlineOf } from "./cluster/status.ts";
+import { headlineOf, oldHeadingOf, progressOf } from "./cluster/status.ts";
+import { pauseAfter, useMemberAction, whyIdle } from "./cluster/watching.ts";
+import { Freshness, useIsOld } from "./freshness.tsx";
 import { formatAge, formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
 import { allowsForecast, costColumns, costNote, costRows, noForecast, spentColumns } from "../support/cost-table.ts";
 import { LabLink } from "./lab-link.tsx";
@@ -38,37 +40,42 @@ async function settledStatus({ admin }: Session): Promise<GroupState> {
 }
 
 export function Overview({ session, isLive }: { readonly session: Session; readonly isLive: boolean }): VNode {
-  const [replaced, setReplaced] = useState<string | null>(null);
-  // Polling an idle group would keep its objects in memory.
   const status = useLoaded(
     () => settledStatus(session),
     session.group,
-    (state) => (state?.quiescent === true ? null : intervalMs),
+    (state) => pauseAfter(state, intervalMs),
   );
+  const isOld = useIsOld(status);
+  const { action, choose, close } = useMemberAction(status);
+  const [refreshes, setRefreshes] = useState(0);
+  const refresh = (): void => {
+    setRefreshes(refreshes + 1);
+    status.reload();
+  };
   const state = status.value;
+  const replace = isAdmin(session.rights) ? (id: string): void => choose({ kind: "replace", id }) : null;
+  const hasTour = isLive && mayOpen(session.rights, "live");
   return (
     <>
-      <h1>Overview</h1>
-      <div aria-live="polite">
-        <Problem error={status.error} retry={status.reload} />
-        {state && <Findings findings={state.health.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
+      <div class="heading">
+        <h1>Overview</h1>
+        <div>
+          <Freshness of={{ ...status, reload: refresh }} why={whyIdle} />
+        </div>
       </div>
-      <Group session={session} status={status} hasTour={isLive && mayOpen(session.rights, "live")} />
-      <div class="tiles">
-        <Health session={session} status={status} />
+      <div aria-live="polite">
+        <Findings findings={state?.health.findings} replace={replace} isOld={isOld} />
+      </div>
+      <Group session={session} status={status} isOld={isOld} hasTour={hasTour} />
+      <div class="tiles" key={refreshes}>
+        <Health session={session} status={status} isOld={isOld} />
         <KeyCount session={session} />
         {isAdmin(session.rights) && <LastBackup session={session} />}
       </div>
       <Connect session={session} />
       {state?.cost && <CostTable cost={state.cost} nodes={state.nodes.length} isLive={isLive} />}
-      {state !== undefined && replaced !== null && (
-        <MemberDialog
-          session={session}
-          state={state}
-          action={{ kind: "replace", id: replaced }}
-          done={status.reload}
-          close={() => setReplaced(null)}
-        />
+      {state !== undefined && action !== null && (
+        <MemberDialog session={session} state={state} action={action} done={status.reload} close={close} />
       )}
     </>
   );
@@ -81,18 +88,20 @@ function linkOf({ group }: Session, view: string, parameters: Readonly<Record<st
 interface GroupOptions {
   readonly session: Session;
   readonly status: Loaded<GroupState>;
+  readonly isOld: boolean;
   readonly hasTour: boolean;
 }
 
 /** Draws the status that the page has anyway, so it sends no request that could keep an idle group awake. */
-function Group({ session, status: { value: state, error }, hasTour }: GroupOptions): VNode | null {
+function Group({ session, status, isOld, hasTour }: GroupOptions): VNode | null {
+  const { value: state, error } = status;
   // An earlier status would show nodes as healthy that may not be.
   if (error !== undefined) return null;
   return (
-    <section class="group-card" aria-label="Group">
+    <section class={`group-card ${isOld ? "outdated" : ""}`} aria-label="Group">
       {state === undefined ? <div class="scene" /> : <Scene state={state} />}
       <div>
-        <h2>{state === undefined ? "…" : leadershipOf(state)}</h2>
+        <h2>{state === undefined ? "…" : isOld ? oldHeadingOf(status) : leadershipOf(state)}</h2>
         <p class="muted">{state && progressOf(state)}</p>
         {hasTour && (
           <>
@@ -111,14 +120,9 @@ function Group({ session, status: { value: state, error }, hasTour }: GroupOptio
 }
 
 function leadershipOf({ leader, quiescent, health }: GroupState): string {
-  if (leader !== null && !health.available) return "This group is unavailable";
+  if ((leader !== null || quiescent) && !health.available) return "This group is unavailable";
   if (leader !== null) return `${leader} leads this group`;
   return quiescent ? "This group is idle" : "This group has no leader";
-}
-
-function progressOf({ term, commit_index: committed }: GroupState): string {
-  if (term === null) return "No node responds.";
-  return `term ${formatCount(term)} · ${plural(committed ?? 0, "entry", "entries")} committed`;
 }
 
 interface TileOptions {
@@ -127,11 +131,13 @@ interface TileOptions {
   /** Undefined while it is loading. */
   readonly figure: string | undefined;
   readonly error: unknown;
+  /** When the figure was read, unless it is kept up to date. */
+  readonly readAt?: Date | null;
   readonly level?: string | undefined;
   readonly children: ComponentChildren;
 }
 
-function Tile({ title, href, figure, error, level = "", children }: TileOptions): VNode {
+function Tile({ title, href, figure, error, readAt = null, level = "", children }: TileOptions): VNode {
   const hasFailed = error !== undefined;
   return (
     <a class="tile" href={href}>
@@ -140,18 +146,20 @@ function Tile({ title, href, figure, error, level = "", children }: TileOptions)
         {hasFailed ? "Unknown" : (figure ?? "…")}
       </strong>
       <small>{hasFailed ? messageOf(error) : children}</small>
+      {!hasFailed && readAt !== null && <small>Read on {formatTime(readAt)}</small>}
     </a>
   );
 }
 
-function Health({ session, status }: { readonly session: Session; readonly status: Loaded<GroupState> }): VNode {
+function Health({ session, status, isOld }: Omit<GroupOptions, "hasTour">): VNode {
   const health = status.value === undefined ? undefined : headlineOf(status.value);
   return (
     <Tile
       title="Health"
       href={linkOf(session, "cluster")}
       figure={health?.word}
-      level={health?.tone}
+      level={isOld ? undefined : health?.tone}
+      readAt={isOld ? status.readAt : null}
       error={status.error}
     >
       {health?.detail}
@@ -161,13 +169,19 @@ function Health({ session, status }: { readonly session: Session; readonly statu
 
 function KeyCount({ session }: { readonly session: Session }): VNode {
   // This read wakes the group, so only a failure repeats it.
-  const { value, error } = useLoaded(
+  const { value, error, readAt } = useLoaded(
     () => session.admin.usage(),
     session.group,
     (usage) => (usage === undefined ? intervalMs : null),
   );
   return (
-    <Tile title="Keys" href={linkOf(session, "data")} figure={value && formatCount(value.keys)} error={error}>
+    <Tile
+      title="Keys"
+      href={linkOf(session, "data")}
+      figure={value && formatCount(value.keys)}
+      error={error}
+      readAt={readAt}
+    >
       {value !== undefined &&
         (value.keys === 0
           ? "Write the first one with the code below."
@@ -177,7 +191,7 @@ function KeyCount({ session }: { readonly session: Session }): VNode {
 }
 
 function LastBackup({ session }: { readonly session: Session }): VNode {
-  const { value, error } = useLoaded(() => session.admin.listBackups(), session.group);
+  const { value, error, readAt } = useLoaded(() => session.admin.listBackups(), session.group);
   const tile = { title: "Last backup", href: linkOf(session, "backups") };
   if (error instanceof RaftError && error.code === "misconfigured") {
     return (
@@ -191,6 +205,7 @@ function LastBackup({ session }: { readonly session: Session }): VNode {
     <Tile
       {...tile}
       figure={value && (last === undefined ? "None yet" : formatAge(last.until, Date.now()))}
+      readAt={readAt}
       error={error}
     >
       {value !== undefined &&

@@ -3,8 +3,9 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { tones } from "./cluster/status.ts";
+import { Freshness } from "./freshness.tsx";
 import { useLoaded } from "./loading.ts";
-import { Button, Problem } from "./parts.tsx";
+import { Button } from "./parts.tsx";
 import { linkTo } from "./route.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
@@ -31,7 +32,7 @@ export function RegisteredGroups({ session }: { readonly session: Session }): VN
         <h2>Objects and state machines</h2>
         <Button onClick={toggle}>{failing ? "Show all" : "Show only failing"}</Button>
       </div>
-      <Problem error={page.error} retry={page.reload} />
+      <Freshness of={page} name="objects and state machines" />
       {missing.length > 0 && <p class="notice">The groups of {missing.join(", ")} can't be listed now.</p>}
       {groups.length === 0 ? (
         failing && page.value && <p class="empty">None is failing.</p>

@@ -9,7 +9,7 @@ import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { nextNodeName, regionWarning, replaceNode, successorOf } from "./replacement.ts";
-import { toleranceOf } from "./status.ts";
+import { spareOf } from "./status.ts";
 
 export type MemberAction =
   | { readonly kind: "add" }
@@ -127,13 +127,18 @@ function costOf({ nodes }: GroupState, action: MemberAction): string {
   const isVoter = action.kind !== "add" && voters.some(({ id }) => id === action.id);
   const change = action.kind === "add" || action.kind === "promote" ? 1 : isVoter ? -1 : 0;
   if (change === 0) return "It is a learner, so the group tolerates as many failures as before.";
-  const [before, after] = [toleranceOf(voters.length), toleranceOf(voters.length + change)];
+  // A new node is assumed to work.
+  const joining = action.kind === "add" ? [{ reachable: true }] : nodes.filter(({ id }) => id === action.id);
+  const next = change > 0 ? [...voters, ...joining] : voters.filter((node) => !joining.includes(node));
+  const [before, after] = [spareOf(voters), spareOf(next)];
   const begins = action.kind === "add" ? "It first receives all data, and then votes. " : "";
-  const count = plural(voters.length + change, "voter");
-  if (before === after) return `${begins}With ${count} the group tolerates ${failures(after)}, as before.`;
-  return `${begins}With ${count} the group tolerates ${failures(after)}. It currently tolerates ${failures(before)}.`;
+  const out = next.filter((node) => spareOf([node]) < 0).length;
+  const count = plural(next.length, "voter") + (out === 0 ? "" : `, ${out} of them down,`);
+  const ending = before === after ? ", as before" : `. It currently ${tolerance(before)}`;
+  return `${begins}With ${count} the group ${tolerance(after)}${ending}.`;
 }
 
-function failures(count: number): string {
-  return count === 0 ? "no failure" : plural(count, "failure");
+function tolerance(spare: number): string {
+  if (spare < 0) return "has no majority and can't write";
+  return `tolerates ${spare === 0 ? "no failure" : plural(spare, "failure")}`;
 }

@@ -1,7 +1,7 @@
 /** Words for the health of a group, as the server reports it. */
 
-import type { GroupState, HealthLevel, ObjectState } from "../../client/index.ts";
-import { plural } from "../../support/format.ts";
+import type { GroupState, HealthLevel, NodeState, ObjectState } from "../../client/index.ts";
+import { formatCount, formatTime, plural } from "../../support/format.ts";
 
 export const scarceShare = 0.8;
 
@@ -16,6 +16,30 @@ export function toleranceOf(voters: number): number {
   return Math.max(0, Math.ceil(voters / 2) - 1);
 }
 
+/** How many more of these voters can fail. Negative if the working ones are not a majority. */
+export function spareOf(voters: readonly Pick<NodeState, "reachable" | "standing">[]): number {
+  const out = voters.filter(({ reachable, standing }) => !reachable || standing === "fenced");
+  return toleranceOf(voters.length) - out.length;
+}
+
+export function progressOf({ term, commit_index: committed }: GroupState): string {
+  if (term === null) return "No node responds.";
+  return `term ${formatCount(term)} · ${plural(committed ?? 0, "entry", "entries")} committed`;
+}
+
+/** The heading of a view whose reading is old. Only the reading of an idle group gets old without a failure. */
+export function oldHeadingOf({
+  readAt,
+  pauseMs,
+}: {
+  readonly readAt: Date | null;
+  readonly pauseMs: number | null;
+}): string {
+  return pauseMs === null && readAt !== null
+    ? `This group was idle on ${formatTime(readAt)}`
+    : "The state of this group is unknown";
+}
+
 /** The state of a group in a word and a line. */
 export function headlineOf(state: GroupState | ObjectState): {
   readonly tone: string;
@@ -25,10 +49,7 @@ export function headlineOf(state: GroupState | ObjectState): {
   const { level = "ok", available = true } = state.health ?? {};
   const word = available ? (level === "ok" ? "Healthy" : "Needs attention") : "Unavailable";
   const responding = state.nodes.filter(({ reachable }) => reachable).length;
-  const activity = state.quiescent
-    ? "idle until the next request"
-    : state.leader === null
-      ? "no leader"
-      : `${state.leader} leads`;
+  const leading = state.leader === null ? "no leader" : `${state.leader} leads`;
+  const activity = available ? (state.quiescent ? "idle until the next request" : leading) : "writes wait";
   return { tone: tones[level], word, detail: `${responding} of ${plural(state.nodes.length, "node")} up, ${activity}` };
 }

@@ -1,27 +1,29 @@
 /**
  * The cluster view: leader, problems, latency and membership changes.
  *
- * It polls the status and the metrics of one group, and derives the rates of its charts from consecutive readings. An
- * idle group, whose nodes have stopped their heartbeats and can leave memory, is not polled. Only an admin gets the
- * buttons that change the members.
+ * It polls the status and the metrics of one group, and derives the rates of its charts from consecutive readings.
+ * Only an admin gets the buttons that change the members.
  */
 
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import type { GroupState, NodeState, ObjectState } from "../../client/index.ts";
-import { formatBytes, formatCount, formatDuration, plural } from "../../support/format.ts";
+import { formatBytes, formatCount, formatDuration } from "../../support/format.ts";
 import { describeLeaderChange } from "../../support/leader-change.ts";
+import { Freshness, useIsOld } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import { isAdmin } from "../rights.ts";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
+import { useWork } from "../work.ts";
 import { Charts } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { down, scarceShare } from "./status.ts";
+import { down, oldHeadingOf, progressOf, scarceShare } from "./status.ts";
+import { pauseAfter, useMemberAction, whyIdle } from "./watching.ts";
 
 const intervalMs = 2000;
 const shownRates = 150;
@@ -33,46 +35,49 @@ interface Observed {
 }
 
 export function ClusterView({ session }: { readonly session: Session }): VNode | null {
-  const [action, setAction] = useState<MemberAction | null>(null);
   // The metrics cover all keys, so a token that is limited to prefixes may not read them.
   const hasMetrics = session.rights.prefixes.length === 0;
-  const [last, setLast] = useState<Observed | null>(null);
+  const last = useRef<Observed | null>(null);
   const observed = useLoaded<Observed>(
     async () => {
       const state = await session.admin.status();
-      const before = last?.state.group === state.group ? last : null;
-      // The metrics of an idle group do not change.
-      const reading = state.quiescent || !hasMetrics ? null : readMetrics(await session.admin.metrics(), Date.now());
+      const before = last.current;
+      // The metrics of an idle group do not change, and a failure to read them must not hide the status.
+      const text = state.quiescent || !hasMetrics ? null : await session.admin.metrics().catch(() => null);
+      const reading = text === null ? null : readMetrics(text, Date.now());
       const rate = before?.reading && reading ? ratesBetween(before.reading, reading) : null;
       const rates = [...(before?.rates ?? []), ...(rate === null ? [] : [rate])].slice(-shownRates);
-      const next = { state, reading, rates };
-      setLast(next);
-      return next;
+      last.current = { state, reading, rates };
+      return last.current;
     },
     session.group,
-    // Polling an idle group would keep its objects in memory.
-    (value) => (value?.state.quiescent === true ? null : intervalMs),
+    (value) => pauseAfter(value?.state, intervalMs),
   );
+  const isOld = useIsOld(observed);
+  const { action, choose, close } = useMemberAction(observed);
+  const waking = useWork();
   const { value, error, reload } = observed;
-  if (value === undefined) return error === undefined ? <Waiting rows={6} /> : <Problem error={error} retry={reload} />;
+  if (value === undefined) return error === undefined ? <Waiting rows={6} /> : <Freshness of={observed} />;
   const { state, rates } = value;
-  const replace = isAdmin(session.rights) ? (id: string): void => setAction({ kind: "replace", id }) : null;
-  const wake = async (): Promise<void> => {
-    await session.admin.ready();
-    reload();
-  };
+  const replace = isAdmin(session.rights) ? (id: string): void => choose({ kind: "replace", id }) : null;
+  const wake = (): Promise<void> => waking.run(() => session.admin.ready()).then(reload);
+  const isServing = !state.quiescent && state.health.available;
   return (
     <>
-      <Problem error={error} retry={reload} />
-      <div class="situation">
-        <Summary state={state} replace={replace} wake={wake} />
+      <Freshness of={observed} why={whyIdle} />
+      {!isServing && <Problem error={waking.error} />}
+      <div class={`situation ${isOld ? "outdated" : ""}`}>
+        <Summary
+          state={state}
+          oldHeading={isOld ? oldHeadingOf(observed) : null}
+          replace={replace}
+          wake={waking.isBusy ? null : wake}
+        />
         <RegionMap nodes={state.nodes} leader={state.leader} />
       </div>
       {!state.quiescent && hasMetrics && <Charts rates={rates} />}
-      <Nodes state={state} choose={isAdmin(session.rights) ? setAction : null} />
-      {action !== null && (
-        <MemberDialog session={session} state={state} action={action} done={reload} close={() => setAction(null)} />
-      )}
+      <Nodes state={state} choose={isAdmin(session.rights) ? choose : null} />
+      {action !== null && <MemberDialog session={session} state={state} action={action} done={reload} close={close} />}
     </>
   );
 }
@@ -91,37 +96,48 @@ function LeaderChange({ state: { leader_change: change } }: { readonly state: Gr
 
 interface SummaryOptions {
   readonly state: GroupState;
+  /** Null if the state is the present one. */
+  readonly oldHeading: string | null;
   readonly replace: ((id: string) => void) | null;
-  readonly wake: () => Promise<void>;
+  /** Null while the group is being woken. */
+  readonly wake: (() => Promise<void>) | null;
 }
 
-function Summary({ state, replace, wake }: SummaryOptions): VNode | null {
-  const { health, quiescent, term, commit_index: committed } = state;
+function Summary({ state, oldHeading, replace, wake }: SummaryOptions): VNode | null {
+  const { health } = state;
+  const isOld = oldHeading !== null;
+  const isIdle = state.quiescent && health.available;
   const trouble = troubleOf(state);
+  const seeking = state.nodes.filter(seeksVotes).map(({ id }) => id);
   return (
-    <section class={quiescent ? "asleep" : "summary"} aria-live="polite">
-      <h1>{trouble ?? activityOf(state)}</h1>
-      <Findings findings={health.findings} replace={replace} />
-      {trouble !== null && <h2>{activityOf(state)}</h2>}
-      {quiescent ? (
+    <section class={isIdle ? "asleep" : "summary"} aria-live="polite">
+      <h1>{oldHeading ?? trouble ?? activityOf(state)}</h1>
+      <Findings findings={health.findings} replace={replace} isOld={isOld} />
+      {!isOld && !health.available && seeking.length > 0 && (
+        <p>Nodes that respond to this page, but get too few votes from the others: {seeking.join(", ")}.</p>
+      )}
+      {!isOld && trouble !== null && health.available && <h2>{activityOf(state)}</h2>}
+      {isIdle ? (
         <p>
-          It has had no requests for a while, so its nodes have no timers and cost nothing but storage. The next request
-          wakes it within two round trips. What you see here is what the nodes last knew.
+          An idle group has had no requests for a while, so its nodes have no timers and cost nothing but storage. The
+          next request wakes it within two round trips. What you see here is what the nodes last knew.
         </p>
       ) : (
-        <p class="muted">
-          term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
-        </p>
+        <p class="muted">{progressOf(state)}</p>
       )}
-      <LeaderChange state={state} />
-      {!quiescent && health.level === "ok" && <p class="notice good">{health.summary}</p>}
-      {quiescent && (
-        <Button kind="main" onClick={wake}>
-          Wake it
+      {!isOld && <LeaderChange state={state} />}
+      {!isOld && !isIdle && health.level === "ok" && <p class="notice good">{health.summary}</p>}
+      {isIdle && (
+        <Button kind="main" disabled={wake === null} onClick={() => wake?.()}>
+          {wake === null ? "Waking…" : "Wake it"}
         </Button>
       )}
     </section>
   );
+}
+
+function seeksVotes({ role }: NodeState): boolean {
+  return role === "candidate" || role === "preCandidate";
 }
 
 /** Returns the heading of a group that has a problem, and null for a healthy group. */
@@ -166,7 +182,8 @@ export function Nodes({
 function cellsOf(node: NodeState, state: GroupState | ObjectState): ComponentChildren[] {
   const { id, member, location_hint: region, reachable, lag, store, round_trip_ms: roundTripMs } = node;
   const isLeader = id === state.leader;
-  const role = isLeader ? "leader" : member === "learner" ? "learner" : state.quiescent ? "voter" : "follower";
+  const voter = seeksVotes(node) ? "candidate" : state.quiescent ? "voter" : "follower";
+  const role = isLeader ? "leader" : member === "learner" ? "learner" : voter;
   return [
     id,
     <span class={`badge ${isLeader ? "leader" : ""}`}>

@@ -19,8 +19,6 @@ export function useLoad(session: Session, isOn: boolean): void {
   useEffect(() => {
     if (!isOn) return undefined;
     const writes = Array.from({ length: loadClients }, () => ({ delete: { key: absentKey } }));
-    const writer = new Writer((signal) => session.client.batch(writes, { signal }));
-    void writer.run();
-    return () => writer.stop();
+    return new Writer((signal) => session.client.batch(writes, { signal })).start();
   }, [session, isOn]);
 }

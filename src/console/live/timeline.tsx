@@ -15,6 +15,8 @@ const namedGapMs = 200;
  * long.
  */
 const unusual = 4;
+/** A gap of this length is always marked. */
+export const outageMs = 1000;
 const labelWidth = 56;
 /** A write that took this long or longer has the full height. */
 export const fullHeightMs = 120;
@@ -29,14 +31,12 @@ function lengthOf({ fromMs, toMs }: Gap): number {
 }
 
 /** Returns the unusually long periods without an acknowledged write. The last period may not have ended yet. */
-function gapsIn({ writes }: Writer, nowMs: number): Gap[] {
+function gapsIn({ writes, beforeWritesMs }: Writer, nowMs: number): Gap[] {
   const acknowledged = writes.filter(({ tookMs }) => tookMs !== null);
-  const all = acknowledged.map(({ atMs, idleMs }, at) => ({
-    fromMs: atMs + idleMs,
-    toMs: acknowledged[at + 1]?.atMs ?? nowMs,
-  }));
+  const starts = [beforeWritesMs, ...acknowledged.map(({ atMs, idleMs }) => atMs + idleMs)];
+  const all = starts.map((fromMs, at) => ({ fromMs, toMs: acknowledged[at]?.atMs ?? nowMs }));
   const usualMs = all.map(lengthOf).toSorted((one, other) => one - other)[Math.floor(all.length / 2)] ?? 0;
-  return all.filter((gap) => lengthOf(gap) >= Math.max(namedGapMs, unusual * usualMs));
+  return all.filter((gap) => lengthOf(gap) >= Math.min(outageMs, Math.max(namedGapMs, unusual * usualMs)));
 }
 
 export function Timeline({ writer, label }: { readonly writer: Writer; readonly label: string }): VNode | null {
@@ -58,7 +58,7 @@ export function Timeline({ writer, label }: { readonly writer: Writer; readonly 
       context.clearRect(0, 0, width, height);
       context.font = "12px system-ui, sans-serif";
       context.textAlign = "center";
-      const nowMs = performance.now();
+      const { nowMs } = writer;
       const x = (atMs: number): number => width - ((nowMs - atMs) / shownMs) * width;
       const gaps = gapsIn(writer, nowMs);
       context.fillStyle = bad;
@@ -74,7 +74,7 @@ export function Timeline({ writer, label }: { readonly writer: Writer; readonly 
       context.fillStyle = ink;
       const named: number[] = [];
       for (const { fromMs, toMs } of gaps.toSorted((one, other) => lengthOf(other) - lengthOf(one))) {
-        const at = Math.min(width - labelWidth / 2, (x(fromMs) + x(toMs)) / 2);
+        const at = Math.min(width - labelWidth / 2, (Math.max(0, x(fromMs)) + x(toMs)) / 2);
         if (named.some((other) => Math.abs(other - at) < labelWidth)) continue;
         named.push(at);
         context.fillText(formatDuration(Math.round(toMs - fromMs)), at, 14);

@@ -10,7 +10,10 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { GroupState, NodeState } from "../../client/index.ts";
 import { formatDuration } from "../../support/format.ts";
+import { oldHeadingOf } from "../cluster/status.ts";
+import { Freshness, useIsOld } from "../freshness.tsx";
 import { LabLink } from "../lab-link.tsx";
+import { type Loaded, useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { loadClients, useLoad } from "./load.ts";
@@ -23,11 +26,10 @@ import {
   readStage,
   setFault,
   setNetworkFaults,
-  type SeenMessage,
   type StageState,
   togglePlainObject,
 } from "./stage.ts";
-import { fullHeightMs, shownMs, Timeline } from "./timeline.tsx";
+import { fullHeightMs, outageMs, shownMs, Timeline } from "./timeline.tsx";
 import { Tour } from "./tour.tsx";
 import { absentKey, Writer } from "./writer.ts";
 
@@ -39,7 +41,11 @@ interface Seen {
 }
 
 export function LiveView({ session, hasTour }: { readonly session: Session; readonly hasTour: boolean }): VNode | null {
-  const { seen, error, messages } = useStage(session);
+  const loaded = useStage(session);
+  const { value: seen, error } = loaded;
+  const isOld = useIsOld(loaded);
+  const [problem, setProblem] = useState<unknown>();
+  const attempt = (call: Promise<void>): void => void call.then(() => setProblem(undefined), setProblem);
   const [isWriting, setWriting] = useState(true);
   const writers = useWriters(session, isWriting);
   const [isLoaded, setLoaded] = useState(false);
@@ -47,35 +53,43 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
   writers.group.isSlow = isSlow;
   useLoad(session, isLoaded && isWriting && !isSlow);
   const [isTour, setTour] = useState(hasTour);
-  const faults = seen?.stage.faults ?? {};
+  // The emulator keeps the fault of a node that was replaced or removed.
+  const faults = Object.fromEntries(
+    Object.entries(seen?.stage.faults ?? {}).filter(([id]) => seen?.state.nodes.some((node) => node.id === id)),
+  );
   const change = (id: string, fault: Fault): void => {
     writers.group.resetGaps();
-    void setFault(session, id, faults[id] === fault ? null : fault);
+    attempt(setFault(session, id, faults[id] === fault ? null : fault));
   };
   const changeNetwork = (network: NetworkFaults): void => {
     writers.group.resetGaps();
-    void setNetworkFaults(session, network);
+    attempt(setNetworkFaults(session, network));
   };
   useKeys((digit) => {
     const node = seen?.state.nodes[digit - 1];
     if (node !== undefined) change(node.id, "stopped");
   });
-  if (seen === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} />;
+  if (seen === undefined) return error === undefined ? <Waiting rows={8} /> : <Freshness of={loaded} />;
   const { state, stage } = seen;
+  const leading = state.leader === null ? "No leader" : `${state.leader} leads, term ${state.term}`;
+  const heading = state.leader !== null && !state.health.available ? "This group is unavailable" : leading;
   return (
     <div class="live">
       <section>
         <div class="heading">
-          <h1>{state.leader === null ? "No leader" : `${state.leader} leads, term ${state.term}`}</h1>
+          <h1>{isOld ? oldHeadingOf(loaded) : heading}</h1>
           {!isTour && <Button onClick={() => setTour(true)}>Show me around</Button>}
         </div>
-        <p class="muted finding">{state.health.summary}</p>
-        <Scene state={state} faults={faults} messages={messages} />
+        {isOld ? <Freshness of={loaded} /> : <p class="muted finding">{state.health.summary}</p>}
+        <div class={isOld ? "outdated" : ""}>
+          <Scene state={state} faults={faults} messages={stage.messages} />
+        </div>
         <Legend />
       </section>
       <section class="controls">
         {isTour && <Tour state={state} faults={faults} gapMs={writers.group.maxGapMs} close={() => setTour(false)} />}
         <h2>Break something</h2>
+        <Problem error={problem} />
         {state.nodes.map((node, at) => (
           <NodeControls key={node.id} node={node} digit={at + 1} fault={faults[node.id]} change={change} />
         ))}
@@ -109,7 +123,7 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
         </p>
         <Lane title="To the group" writer={writers.group} />
         <Lane title="To one plain Durable Object" writer={writers.plain}>
-          <Button onClick={() => togglePlainObject(session)}>
+          <Button onClick={() => attempt(togglePlainObject(session))}>
             {stage.plainObjectStopped ? "Start it" : "Stop it"}
           </Button>
         </Lane>
@@ -119,39 +133,18 @@ export function LiveView({ session, hasTour }: { readonly session: Session; read
 }
 
 /** Follows the cluster a few times a second while the page is visible. */
-function useStage(session: Session): {
-  readonly seen: Seen | undefined;
-  readonly error: unknown;
-  readonly messages: readonly SeenMessage[];
-} {
-  const [seen, setSeen] = useState<Seen>();
-  const [problem, setProblem] = useState<unknown>();
-  useEffect(() => {
-    const end = new AbortController();
-    let last = 0;
-    const poll = async (): Promise<void> => {
-      try {
-        const [state, stage] = await Promise.all([session.admin.status(), readStage(session, last)]);
-        ({ last } = stage);
-        if (!end.signal.aborted) setSeen({ state, stage });
-        setProblem(undefined);
-      } catch (error) {
-        setProblem(error);
-      }
-    };
-    const run = async (): Promise<void> => {
-      while (!end.signal.aborted) {
-        if (document.visibilityState === "visible") await poll();
-        await new Promise((resolve) => setTimeout(resolve, intervalMs));
-      }
-    };
-    void run();
-    return () => end.abort();
-  }, [session]);
-  return { seen, error: problem, messages: seen?.stage.messages ?? none };
+function useStage(session: Session): Loaded<Seen> {
+  const last = useRef(0);
+  const read = async (): Promise<Seen> => {
+    const after = last.current;
+    // After a failure the server may have restarted, and then numbers its messages from the start.
+    last.current = 0;
+    const [state, stage] = await Promise.all([session.admin.status(), readStage(session, after)]);
+    last.current = stage.last;
+    return { state, stage };
+  };
+  return useLoaded(read, session.group, () => intervalMs);
 }
-
-const none: readonly SeenMessage[] = [];
 
 function useWriters(session: Session, isWriting: boolean): { readonly group: Writer; readonly plain: Writer } {
   const writers = useMemo(() => {
@@ -163,16 +156,9 @@ function useWriters(session: Session, isWriting: boolean): { readonly group: Wri
         session.admin.request("/_durable-raft/plain", { method: "PUT", body: next(), signal }),
       ),
     };
-  }, [session, isWriting]);
-  useEffect(() => {
-    if (!isWriting) return undefined;
-    void writers.group.run();
-    void writers.plain.run();
-    return () => {
-      writers.group.stop();
-      writers.plain.stop();
-    };
-  }, [writers]);
+  }, [session]);
+  useEffect(() => (isWriting ? writers.group.start() : undefined), [writers, isWriting]);
+  useEffect(() => (isWriting ? writers.plain.start() : undefined), [writers, isWriting]);
   return writers;
 }
 
@@ -233,14 +219,14 @@ interface LaneOptions {
 function Lane({ title, writer, children }: LaneOptions): VNode | null {
   const waitsMs = writer.gapMs;
   const message =
-    waitsMs > 1000
+    waitsMs > outageMs
       ? `no response for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
-      : `longest gap ${formatDuration(Math.round(writer.maxGapMs))}`;
+      : `longest gap ${formatDuration(Math.round(Math.max(writer.maxGapMs, waitsMs)))}`;
   return (
     <div class="lane">
       <div class="heading">
         <span>
-          {title} <span class={waitsMs > 1000 ? "late" : "muted"}>{message}</span>
+          {title} <span class={waitsMs > outageMs ? "late" : "muted"}>{message}</span>
         </span>
         {children}
       </div>

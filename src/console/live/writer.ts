@@ -18,51 +18,69 @@ const keptMs = 30_000;
 
 export class Writer {
   readonly writes: Write[] = [];
-  /** The start of the write in flight. Null between writes. */
-  sinceMs: number | null = null;
-  /** The longest time without an acknowledged write. */
+  /** The longest time without an acknowledged write that has ended. */
   maxGapMs = 0;
+  /** The last acknowledgement before `writes`, or else the writer's start. */
+  beforeWritesMs = 0;
   isSlow = false;
   private readonly write: (signal: AbortSignal) => Promise<unknown>;
-  private readonly end = new AbortController();
   /** The time of the last acknowledgement, plus the additional pauses of a slow writer since then. */
-  private acknowledgedMs: number | null = null;
+  private acknowledgedMs = 0;
+  /** The writer's time at its last stop. */
+  private stoppedMs = 0;
+  /** The page's time minus the writer's. Null while it is stopped. */
+  private offsetMs: number | null = null;
 
   constructor(write: (signal: AbortSignal) => Promise<unknown>) {
     this.write = write;
   }
 
-  get gapMs(): number {
-    return this.acknowledgedMs === null ? 0 : Math.max(0, performance.now() - this.acknowledgedMs);
+  /** The time for which the writer has run. A stop therefore keeps its timeline, and is not a gap. */
+  get nowMs(): number {
+    return this.offsetMs === null ? this.stoppedMs : performance.now() - this.offsetMs;
   }
 
-  async run(): Promise<void> {
-    while (!this.end.signal.aborted) {
-      const startMs = performance.now();
-      this.sinceMs = startMs;
-      const isDone = await this.write(this.end.signal).then(
-        () => true,
-        () => false,
-      );
-      const nowMs = performance.now();
-      this.sinceMs = null;
-      if (isDone) {
-        if (this.acknowledgedMs !== null) this.maxGapMs = Math.max(this.maxGapMs, nowMs - this.acknowledgedMs);
-        this.acknowledgedMs = nowMs;
-      }
-      const idleMs = this.isSlow ? slowPauseMs - pauseMs : 0;
-      this.writes.push({ atMs: nowMs, tookMs: isDone ? nowMs - startMs : null, idleMs });
-      while ((this.writes[0]?.atMs ?? nowMs) < nowMs - keptMs) this.writes.shift();
-      if (this.acknowledgedMs !== null) this.acknowledgedMs += idleMs;
-      await new Promise((resolve) => setTimeout(resolve, pauseMs + idleMs));
-    }
+  get gapMs(): number {
+    return Math.max(0, this.nowMs - this.acknowledgedMs);
+  }
+
+  /** Starts or continues to write. Returns the function that stops it. */
+  start(): () => void {
+    const end = new AbortController();
+    this.offsetMs = performance.now() - this.stoppedMs;
+    void this.run(end.signal);
+    return () => {
+      end.abort();
+      this.stoppedMs = this.nowMs;
+      this.offsetMs = null;
+    };
   }
 
   resetGaps(): void {
     this.maxGapMs = 0;
   }
 
-  stop(): void {
-    this.end.abort();
+  private async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const startMs = this.nowMs;
+      const isDone = await this.write(signal).then(
+        () => true,
+        () => false,
+      );
+      if (signal.aborted) return;
+      const { nowMs } = this;
+      if (isDone) {
+        this.maxGapMs = Math.max(this.maxGapMs, nowMs - this.acknowledgedMs);
+        this.acknowledgedMs = nowMs;
+      }
+      const idleMs = this.isSlow ? slowPauseMs - pauseMs : 0;
+      this.writes.push({ atMs: nowMs, tookMs: isDone ? nowMs - startMs : null, idleMs });
+      while ((this.writes[0]?.atMs ?? nowMs) < nowMs - keptMs) {
+        const dropped = this.writes.shift();
+        if (typeof dropped?.tookMs === "number") this.beforeWritesMs = dropped.atMs + dropped.idleMs;
+      }
+      this.acknowledgedMs += idleMs;
+      await new Promise((resolve) => setTimeout(resolve, pauseMs + idleMs));
+    }
   }
 }

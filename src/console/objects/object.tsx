@@ -21,6 +21,7 @@ import { Findings } from "../cluster/findings.tsx";
 import { headlineOf } from "../cluster/status.ts";
 import { Nodes } from "../cluster/view.tsx";
 import { shownName } from "../data/names.ts";
+import { Freshness, useIsOld } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { linkTo } from "../route.ts";
@@ -42,7 +43,9 @@ interface Options {
 
 /** Each request loads the object's nodes into memory, so this view does not poll. */
 export function ObjectView({ session, className, object }: Options): VNode {
-  const { value: state, error, reload } = useLoaded(() => session.admin.getObject(className, object), "");
+  const loaded = useLoaded(() => session.admin.getObject(className, object), "");
+  const { value: state, error, reload } = loaded;
+  const isOld = useIsOld(loaded);
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus(), []);
   const asked = typeof object === "string" ? object : object.group;
@@ -62,13 +65,12 @@ export function ObjectView({ session, className, object }: Options): VNode {
                 Tables
               </a>
             )}
-            <Button onClick={reload}>Refresh</Button>
           </div>
         </div>
-        <Problem error={error} />
+        <Freshness of={loaded} why="Each reading loads the object's nodes into memory." />
         {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
         {state !== undefined && <Facts state={state} />}
-        <Findings findings={state?.health?.findings} replace={null} />
+        <Findings findings={state?.health?.findings} replace={null} isOld={isOld} />
       </section>
       {state?.state === "present" && <Nodes state={state} choose={null} />}
       {state !== undefined && <Backups object={object} session={session} state={state} reload={reload} />}

@@ -6,8 +6,9 @@ import type { RaftAdmin, RowOptions, TableList } from "../../client/index.ts";
 import { plural } from "../../support/format.ts";
 import { cellText, rowCountText } from "../../support/table-text.ts";
 import { shownText } from "../data/names.ts";
+import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Button, Filter, Problem, Waiting } from "../parts.tsx";
+import { Button, Filter, Waiting } from "../parts.tsx";
 import { go, linkTo, type Route } from "../route.ts";
 import { Session } from "../session.ts";
 import { Table } from "../table.tsx";
@@ -52,7 +53,7 @@ export function TablesView({ session, route }: { readonly session: Session; read
       </div>
       {table === undefined ? (
         <>
-          <Problem error={list.error} retry={list.reload} />
+          <Freshness of={list} />
           {list.value === undefined ? (
             list.isLoading && <Waiting hint="" />
           ) : (
@@ -131,9 +132,8 @@ function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
         {select("operator", "Operator", operators)}
         <Filter label="Value" value={typed.value} onInput={(text) => setTyped({ ...typed, value: text })} />
         <button class="button">Filter</button>
-        <Button onClick={loaded.reload}>Refresh</Button>
       </form>
-      <Problem error={loaded.error} />
+      <Freshness of={loaded} />
       {page === undefined && loaded.isLoading && <Waiting hint="" />}
       <Warning text={page?.warning} />
       {page !== undefined && (

@@ -534,7 +534,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await expect
       .poll(async () => (await parts.allInnerTexts()).slice(0, 2), patience)
       .toEqual([heading, expect.stringContaining("n3")]);
-    expect(await page.getByRole("button", { name: "Wake it" }).count()).toBe(quiescent ? 1 : 0);
+    expect(await page.getByRole("button", { name: "Wake it" }).count()).toBe(quiescent && stopped.length < 2 ? 1 : 0);
     await page.close();
   });
 
