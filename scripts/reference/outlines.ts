@@ -128,10 +128,11 @@ export const outlines: readonly Outline[] = [
         setup: clientSetup,
         sections: {
           Administration: "RaftAdmin compact listLeases getLease request PageOptions",
-          "Status and health": "status health ready metrics",
+          "Status and health": "status health listRegisteredGroups RegisteredGroupPage ready metrics",
           Groups: "listGroups getGroup putGroup deleteGroup",
           "Members and leadership":
             "listMembers addMember removeMember promoteMember demoteMember transferLeadership recover",
+          "Failing entries and disputes": "skipEntry SkipOptions EntrySkip settleDispute",
         },
       },
       {

@@ -102,6 +102,7 @@ const samples: Readonly<Record<string, Sample>> = {
   isReady: { need: "token" },
   metrics: { need: "read all" },
   describeDeployment: { need: "read all" },
+  listRegisteredGroups: { need: "read all" },
   reportDeployment: { need: "deployment" },
   deploymentMetrics: { need: "read all" },
   isAlive: { need: "nothing" },

@@ -31,7 +31,7 @@ afterAll(async () => {
 });
 
 async function add(binding: string): Promise<number> {
-  if (binding === "RAFT_NODE") return (await cluster.connect().increment("count")).value;
+  if (binding === "RAFT_NODE") return Number((await cluster.connect().increment("count")).value);
   return Number(await (await cluster.fetch(`/${binding}`)).text());
 }
 

@@ -790,9 +790,9 @@ test("a method can make sure of definitions that exist, and of no others", () =>
     "UNIQUE INDEX IF NOT EXISTS main.i ON t (v)",
     "INDEX IF NOT EXISTS u ON t (v)",
   ];
-  expect(node.apply(write("run", ...steps.map((step) => `CREATE ${step}`)))).toMatchObject({
-    value: ["done", "done", expect.stringContaining("onCreate()")],
-  });
+  const run = (count: number) => node.apply(write("run", ...steps.slice(0, count).map((step) => `CREATE ${step}`)));
+  expect(run(2)).toMatchObject({ value: ["done", "done"] });
+  expect(run(3)).toMatchObject({ kind: "threw", error: { message: expect.stringContaining("onCreate()") } });
 });
 
 test("an alias does not pass for the column whose default an insert of many rows draws", () => {
