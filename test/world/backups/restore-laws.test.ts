@@ -390,8 +390,10 @@ test("0.9.0 restores an export with pending effects without them, as it does its
     await world.fill("a", false);
     await world.book("a", (book) => book.mail("x"));
     await world.book("a", (book) => book.mailed());
-    await world.book("a", (book) => book.$admin.exportTo(world.r2.binding, "saved"));
-    const stream = new Uint8Array((await (await world.r2.binding.get("saved"))?.arrayBuffer()) ?? new ArrayBuffer(0));
+    const stream = await world.book(
+      "a",
+      async (book) => new Uint8Array(await new Response(await book.$admin.exportStream()).arrayBuffer()),
+    );
     const whole = await world.book("a", (book) => book.$admin.export());
     world.release(classOf({ base: previous.Replicated }));
     for (const [name, exported] of Object.entries({ stream, whole })) {
