@@ -154,7 +154,7 @@ export function NodeControls({ run, act, selected: id, select }: SelectionOption
             {other}
           </Button>
         ))}
-        {action("All", `cut ${id} ${others.join(" ")}`, false)}
+        {action("All", `cut ${id} ${others.join(" ")}`, others.length === 0)}
         {action("Heal all links", "heal", false)}
       </div>
       <div class="row">

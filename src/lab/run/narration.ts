@@ -71,11 +71,18 @@ export function writeSentence(leader: NodeId, asked: NodeId, text: string): stri
   return `${asked} does not lead, so the client, which can reach every running node, takes ${text} to ${appends}`;
 }
 
+const refusalReasons: Readonly<Record<ProposalRefusal, string>> = {
+  not_leader: "it neither leads nor knows a running leader",
+  overloaded: "too many of its entries are not committed yet",
+  transferring: "it is handing its leadership to another node",
+  change_pending: "another change of members is under way",
+  joint_configuration: "the group must first leave its joint configuration",
+  not_joint: "the group is not in a joint configuration",
+  no_voters: "a group needs a voter",
+};
+
 export function refusalSentence(id: NodeId, what: string, reason: ProposalRefusal): string {
-  if (reason === "not_leader") return `${id} refuses ${what}, because it neither leads nor knows a running leader.`;
-  if (reason === "change_pending") return `${id} refuses ${what}, because another change of members is under way.`;
-  if (reason === "no_voters") return `${id} refuses ${what}, because a group needs a voter.`;
-  return `${id} refuses ${what}: ${reason}.`;
+  return `${id} refuses ${what}, because ${refusalReasons[reason]}.`;
 }
 
 const ruleSentences: Readonly<Record<string, string>> = {
