@@ -2,7 +2,9 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { GroupChange, GroupSettings } from "../client/index.ts";
+import type { GroupSettings } from "../client/index.ts";
+import { almostFullAt } from "../protocol/calls.ts";
+import { formatBytes } from "../support/format.ts";
 import { limitIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Dialog, Field, Problem, Waiting } from "./parts.tsx";
@@ -11,29 +13,60 @@ import type { Session } from "./session.ts";
 /** The field's label and hint, and how many of the API's units one of its own has. */
 const fields = [
   ["max_bytes", "Megabytes per node", "Empty: what the deployment allows.", 1e6],
-  ["keep_revisions", "Revisions in the history", "Or the hours below. Empty: the deployment's default.", 1],
+  [
+    "keep_revisions",
+    "Revisions in the history",
+    "Or the hours below, but not both. Older versions are deleted. Empty: the deployment's default.",
+    1,
+  ],
   ["keep_seconds", "Hours in the history", "", 3600],
 ] as const;
+
+/** `minStoreBytes` of `env.ts`, which needs the types of Workers. */
+const minBytes = 1e6;
 
 interface Options {
   readonly session: Session;
   readonly group: string;
+  readonly done: () => void;
   readonly close: () => void;
 }
 
-export function GroupLimits({ session, group, close }: Options): VNode | null {
+export function GroupLimits({ session, group, done, close }: Options): VNode | null {
   const settings = useLoaded(() => session.admin.getGroup(group), group);
   const [typed, setTyped] = useState<Partial<Record<keyof GroupSettings, string>>>({});
+  const [isWarned, setWarned] = useState(false);
+  const { value } = settings;
   const perform = async (): Promise<void> => {
-    const changes = fields.flatMap(([name, , , unit]) => {
-      const text = typed[name]?.trim();
+    if (value === undefined) return;
+    const edits = fields.flatMap(([name, , , unit]) => {
+      const text = typed[name];
       return text === undefined ? [] : [[name, limitIn(text, unit)]];
     });
-    await session.admin.putGroup(group, Object.fromEntries(changes) as GroupChange);
+    const change = Object.fromEntries(edits) as Partial<GroupSettings>;
+    const { keep_revisions: revisions, keep_seconds: seconds } = { ...value, ...change };
+    if (revisions !== null && seconds !== null) {
+      throw new Error("The history is limited by revisions or by hours, but not by both. Empty one of the two fields.");
+    }
+    const present = await session.admin.getGroup(group);
+    if (fields.some(([name]) => present[name] !== value[name])) {
+      settings.reload();
+      throw new Error("These limits were changed in the meantime. Check the fields, and save again.");
+    }
+    const [limit, bytes] = [change.max_bytes ?? Infinity, present.bytes ?? 0];
+    if (limit < minBytes) throw new Error("The smallest storage limit is 1 megabyte.");
+    if (bytes > limit * almostFullAt && !isWarned) {
+      setWarned(true);
+      throw new Error(
+        `The group stores ${formatBytes(bytes)}. With a limit of ${formatBytes(limit)} it is full, and refuses writes that enlarge it.`,
+      );
+    }
+    await session.admin.putGroup(group, change);
+    done();
   };
-  const { value } = settings;
+  const action = isWarned ? "Save anyway" : "Save";
   return (
-    <Dialog title={`Limits of ${group}`} {...(value && { action: "Save" })} perform={perform} close={close}>
+    <Dialog title={`Limits of ${group}`} {...(value && { action })} perform={perform} close={close}>
       <Problem error={settings.error} retry={settings.reload} />
       {value === undefined && settings.error === undefined && <Waiting />}
       {value !== undefined &&
@@ -42,7 +75,10 @@ export function GroupLimits({ session, group, close }: Options): VNode | null {
             key={name}
             label={label}
             value={typed[name] ?? (value[name] === null ? "" : String(value[name] / unit))}
-            onInput={(text) => setTyped({ ...typed, [name]: text })}
+            onInput={(text) => {
+              setTyped({ ...typed, [name]: text });
+              setWarned(false);
+            }}
             {...(hint !== "" && { hint })}
           />
         ))}

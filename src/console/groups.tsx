@@ -7,14 +7,16 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type GroupPage, type GroupState, type GroupSummary, RaftError } from "../client/index.ts";
+import type { GroupPage, GroupState, GroupSummary } from "../client/index.ts";
 import { formatBytes, plural } from "../support/format.ts";
 import { tones } from "./cluster/status.ts";
+import { Freshness } from "./freshness.tsx";
+import { DeleteGroup, type Deletion, NewGroup, UnfinishedDeletion } from "./group-dialogs.tsx";
 import { useGroupStates } from "./group-health.ts";
 import { GroupLimits } from "./group-limits.tsx";
 import { matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
-import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";
+import { Button, Filter, Waiting } from "./parts.tsx";
 import { RegisteredGroups } from "./registered-groups.tsx";
 import { linkTo } from "./route.ts";
 import { defaultGroup } from "./rights.ts";
@@ -37,11 +39,19 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
     page.value?.groups.find(({ group }) => group === found.group) ?? found;
   const matches = all.value?.filter(({ group }) => matchesFilter(filter, group));
   const groups = isFiltered ? matches?.slice(0, pageGroups).map(withState) : page.value?.groups;
-  const states = useGroupStates(session, page.value?.groups.map(({ group }) => group) ?? []);
+  const states = useGroupStates(session, page.value?.groups);
   const unavailable = [...states].flatMap(([group, state]) => (state?.health.available === false ? [group] : []));
   const reload = (): void => {
     page.reload();
     all.reload();
+  };
+  const [deletions, setDeletions] = useState<readonly Deletion[]>([]);
+  const deleted = (deletion: Deletion): void => {
+    setDeletions((before) => [
+      ...before.filter(({ group }) => group !== deletion.group),
+      ...(deletion.remaining.length > 0 ? [deletion] : []),
+    ]);
+    reload();
   };
   return (
     <section>
@@ -59,11 +69,14 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
           </p>
         ))}
       </div>
+      {deletions.map((deletion) => (
+        <UnfinishedDeletion key={deletion.group} session={session} deletion={deletion} done={deleted} />
+      ))}
       <p class="muted">
         Each group has its own nodes, keys and leader. An unused group becomes idle, and costs only storage.
       </p>
       <Filter label="Filter by name" value={filter} onInput={setFilter} />
-      <Problem error={list.error} retry={reload} />
+      <Freshness of={{ ...page, error: list.error ?? page.error, reload }} name="groups" />
       {groups === undefined && list.error === undefined && <Waiting />}
       {isFiltered && groups?.length === 0 && <p class="empty">No group matches.</p>}
       {groups !== undefined && groups.length > 0 && (
@@ -110,10 +123,10 @@ export function GroupsView({ session }: { readonly session: Session }): VNode | 
       <RegisteredGroups session={session} />
       {dialog === "new" && <NewGroup session={session} done={reload} close={() => setDialog(null)} />}
       {dialog !== null && dialog !== "new" && "limits" in dialog && (
-        <GroupLimits session={session} group={dialog.limits} close={() => setDialog(null)} />
+        <GroupLimits session={session} group={dialog.limits} done={reload} close={() => setDialog(null)} />
       )}
       {dialog !== null && dialog !== "new" && "deletes" in dialog && (
-        <DeleteGroup session={session} group={dialog.deletes} done={reload} close={() => setDialog(null)} />
+        <DeleteGroup session={session} group={dialog.deletes} done={deleted} close={() => setDialog(null)} />
       )}
     </section>
   );
@@ -143,44 +156,4 @@ async function readAllGroups({ admin }: Session): Promise<readonly GroupSummary[
     cursor = page.cursor;
   }
   return groups;
-}
-
-interface DialogOptions {
-  readonly session: Session;
-  readonly done: () => void;
-  readonly close: () => void;
-}
-
-function NewGroup({ session, done, close }: DialogOptions): VNode | null {
-  const [name, setName] = useState("");
-  const perform = async (): Promise<void> => {
-    await session.admin.putGroup(name);
-    done();
-  };
-  return (
-    <Dialog title="New group" action="Create" perform={perform} close={close}>
-      <Field label="Name" value={name} onInput={setName} required hint="Letters, digits, “_”, “.” and “-”." />
-    </Dialog>
-  );
-}
-
-function DeleteGroup({ session, group, done, close }: DialogOptions & { readonly group: string }): VNode | null {
-  const [typed, setTyped] = useState("");
-  const [epoch, setEpoch] = useState<number | undefined>(undefined);
-  const perform = async (): Promise<void> => {
-    if (typed !== group) throw new Error("That is not the name of this group.");
-    await session.admin.deleteGroup(group, { epoch }).catch((error: unknown) => {
-      if (!(error instanceof RaftError) || error.code !== "not_confirmed") throw error;
-      setEpoch(Number(error.facts["epoch"]));
-      setTyped("");
-      throw new Error("This group has taken the name of a deleted one. To delete it too, type its name again.");
-    });
-    done();
-  };
-  return (
-    <Dialog title={`Delete ${group}?`} action="Delete permanently" kind="danger" perform={perform} close={close}>
-      <p>All its keys, its history and its nodes are deleted at once. Only a backup can bring them back.</p>
-      <Field label={`Type ${group} to confirm`} value={typed} onInput={setTyped} required />
-    </Dialog>
-  );
 }

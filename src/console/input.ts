@@ -1,5 +1,6 @@
 /** Parses what the user has typed, and throws an `Error` for ambiguous text. */
 
+import { parseDurationMs } from "../support/duration.ts";
 import { timeIn } from "../support/typed-time.ts";
 
 /**
@@ -16,6 +17,14 @@ export function limitIn(text: string, unit = 1): number | null {
   throw new Error(
     `“${text}” is not a valid limit. Enter a ${unit === 1 ? "whole " : ""}number, or leave the field empty.`,
   );
+}
+
+/** Parses a duration. A number without a unit is refused. Returns null for an empty field. */
+export function durationMsIn(text: string): number | null {
+  if (text.trim() === "") return null;
+  const durationMs = parseDurationMs(text, ["s", "m", "min", "h", "d"]) ?? 0;
+  if (durationMs > 0) return durationMs;
+  throw new Error(`“${text}” is not a valid duration. Enter a number with its unit, such as 30d, 12h or 10m.`);
 }
 
 /** Only an empty field gives an empty list, because that means "all". */

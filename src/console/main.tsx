@@ -9,6 +9,7 @@ import { BackupsView } from "./backups.tsx";
 import { ClusterView } from "./cluster/view.tsx";
 import { CoordinationView } from "./coordination.tsx";
 import { DataView } from "./data/view.tsx";
+import { Expired, useEntrance } from "./expiry.tsx";
 import { Frame, SignIn } from "./frame.tsx";
 import { GroupsView } from "./groups.tsx";
 import { hasStage } from "./live/stage.ts";
@@ -18,14 +19,14 @@ import { TablesView } from "./objects/tables.tsx";
 import { ObjectsView } from "./objects/view.tsx";
 import { Overview } from "./overview.tsx";
 import { type Route, useRoute } from "./route.ts";
-import { allRights, coversGroup, defaultGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
+import { allRights, coversGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
 import { clearToken, readToken, Session } from "./session.ts";
 import { TokensView } from "./tokens.tsx";
 
 function Console(): VNode | null {
   const asked = useRoute();
   const [token, setToken] = useState(readToken);
-  const entry = useLoaded(() => new Session(token, defaultGroup).enter(), token);
+  const entry = useEntrance(token);
   const { rights = allRights, hasStore = true } = entry.value ?? {};
   const route = hasStore ? asked : { ...asked, view: "objects" };
   const group = route.parameters.get("group") ?? firstGroup(rights);
@@ -40,7 +41,9 @@ function Console(): VNode | null {
   };
   if (entry.value === undefined && entry.error === undefined) return null;
   const { error } = entry;
-  if (error instanceof RaftError && (error.code === "unauthorized" || error.code === "no_token_configured")) {
+  const isRefused =
+    error instanceof RaftError && ["unauthorized", "forbidden", "no_token_configured"].includes(error.code);
+  if (isRefused && entry.value === undefined) {
     return <SignIn error={token === "" && error.code === "unauthorized" ? undefined : error} signIn={setToken} />;
   }
   return (
@@ -52,6 +55,9 @@ function Console(): VNode | null {
       hasClasses={hasClasses}
       signOut={signOut}
     >
+      {error !== undefined && entry.value !== undefined && (
+        <Expired token={token} signIn={setToken} retry={entry.reload} />
+      )}
       {mayOpen(rights, route.view) && coversGroup(rights, group) ? (
         <View key={group} session={session} route={route} isLive={live.value === true} />
       ) : (

@@ -35,6 +35,13 @@ export function coversKeys({ prefixes }: Rights, prefix: string): boolean {
   return prefixes.length === 0 || prefixes.some((own) => prefix.startsWith(own));
 }
 
+/** The ranges that it may list among the keys that begin with `prefix`. They do not overlap. */
+export function readablePrefixes(rights: Rights, prefix: string): readonly string[] {
+  if (coversKeys(rights, prefix)) return [prefix];
+  const inside = [...new Set(rights.prefixes)].filter((own) => own.startsWith(prefix)).toSorted();
+  return inside.filter((own) => !inside.some((other) => other !== own && own.startsWith(other)));
+}
+
 export function mayWrite({ role }: Rights): boolean {
   return role !== "reader";
 }

@@ -15,6 +15,13 @@ export function storeUrl(): string {
   return origin + pathname.replace(/\/$/, "");
 }
 
+export interface Entrance {
+  readonly rights: Rights;
+  readonly hasStore: boolean;
+  /** When the token expires, in RFC 3339. */
+  readonly expiresAt: string | null;
+}
+
 export class Session {
   readonly token: string;
   readonly group: string;
@@ -38,12 +45,13 @@ export class Session {
    * Checks the token, and returns its rights. A Worker without a store keeps no tokens, so only an admin can sign in
    * there.
    */
-  async enter(): Promise<{ readonly rights: Rights; readonly hasStore: boolean }> {
+  async enter(): Promise<Entrance> {
     try {
-      return { rights: await this.admin.whoAmI(), hasStore: true };
+      const caller = await this.admin.whoAmI();
+      return { rights: caller, hasStore: true, expiresAt: caller.expires_at };
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
-      return { rights: allRights, hasStore: (await this.admin.listClasses()).has_store };
+      return { rights: allRights, hasStore: (await this.admin.listClasses()).has_store, expiresAt: null };
     }
   }
 
@@ -63,6 +71,10 @@ export function readToken(): string {
 export function keepToken(token: string, beyondTab: boolean): void {
   sessionStorage.setItem(storedToken, token);
   if (beyondTab) localStorage.setItem(storedToken, token);
+}
+
+export function isTokenKept(): boolean {
+  return localStorage.getItem(storedToken) !== null;
 }
 
 export function clearToken(): void {

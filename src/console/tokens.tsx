@@ -7,9 +7,11 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { Quotas, Token, TokenRole } from "../client/index.ts";
+import type { Quotas, Token, TokenPage, TokenRole } from "../client/index.ts";
 import { formatBytes, formatCount, formatTime, plural } from "../support/format.ts";
-import { limitIn, listIn, matchesFilter } from "./input.ts";
+import { shownName } from "./data/names.ts";
+import { Freshness } from "./freshness.tsx";
+import { durationMsIn, limitIn, listIn, matchesFilter } from "./input.ts";
 import { useLoaded } from "./loading.ts";
 import { Button, Dialog, Field, Filter, Problem, Waiting } from "./parts.tsx";
 import type { Session } from "./session.ts";
@@ -27,12 +29,14 @@ type OpenDialog =
 export function TokensView({ session }: { readonly session: Session }): VNode | null {
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const [secret, setSecret] = useState<{ readonly name: string; readonly token: string } | null>(null);
-  const page = useLoaded(() => session.admin.listTokens({ limit: 1000 }), "tokens");
+  const page = useLoaded(() => readAllTokens(session), "tokens");
   const [filter, setFilter] = useState("");
-  const all = page.value?.tokens ?? [];
-  const shown = all.filter(({ name, role, groups, prefixes }) =>
-    matchesFilter(filter, name, role, ...groups, ...prefixes),
+  const all = page.value ?? [];
+  const shown = all.filter(({ id, name, role, groups, prefixes }) =>
+    matchesFilter(filter, id, name, role, ...groups, ...prefixes),
   );
+  const labelOf = ({ id, name }: Token): string =>
+    all.some((other) => other.name === name && other.id !== id) ? `${name} (${id})` : name;
   const rotate = async ({ id, name }: Token): Promise<void> => {
     const { token } = await session.admin.rotateToken(id);
     setSecret({ name, token });
@@ -57,36 +61,37 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           <Button onClick={() => setSecret(null)}>Done</Button>
         </div>
       )}
-      <Problem error={page.error} retry={page.reload} />
+      <Freshness of={page} name="tokens" />
       {page.value === undefined && page.error === undefined && <Waiting />}
-      {page.value?.tokens.length === 0 && <p class="empty">There are no tokens yet.</p>}
+      {page.value?.length === 0 && <p class="empty">There are no tokens yet.</p>}
       {all.length > 0 && <Filter label="Filter by name, role, group or prefix" value={filter} onInput={setFilter} />}
       {all.length > 0 && shown.length === 0 && <p class="empty">No token matches.</p>}
       {shown.length > 0 && (
         <Table
-          columns={["Name", "Role", "Groups", "Keys", "Limits", "Expires"]}
+          columns={["Name", "Role", "Groups", "Keys", "Limits", "Created", "Expires"]}
           rows={shown.map((token) => ({
             key: token.id,
             cells: [
-              token.name,
+              labelOf(token),
               <span class="whole">{token.role}</span>,
               token.groups.includes("*") ? "all" : token.groups.join(", "),
-              token.prefixes.length === 0 ? "all" : token.prefixes.join(", "),
+              token.prefixes.length === 0 ? "all" : token.prefixes.map(shownName).join(", "),
               limitsOf(token.quotas).join(", ") || "none",
-              token.expires_at === null ? "never" : formatTime(token.expires_at),
+              formatTime(token.created_at),
+              expiryOf(token),
             ],
             actions: (
               <>
-                <Button onClick={() => setDialog({ uses: token })} of={`of ${token.name}`}>
+                <Button onClick={() => setDialog({ uses: token })} of={`of ${labelOf(token)}`}>
                   Usage
                 </Button>
-                <Button onClick={() => setDialog({ limits: token })} of={`of ${token.name}`}>
+                <Button onClick={() => setDialog({ limits: token })} of={`of ${labelOf(token)}`}>
                   Limits…
                 </Button>
-                <Button onClick={() => setDialog({ rotates: token })} of={`for ${token.name}`}>
+                <Button onClick={() => setDialog({ rotates: token })} of={`for ${labelOf(token)}`}>
                   New secret…
                 </Button>
-                <Button kind="risky" onClick={() => setDialog({ revokes: token })} of={token.name}>
+                <Button kind="risky" onClick={() => setDialog({ revokes: token })} of={labelOf(token)}>
                   Revoke…
                 </Button>
               </>
@@ -112,7 +117,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       )}
       {dialog !== null && dialog !== "new" && "rotates" in dialog && (
         <Dialog
-          title={`Give ${dialog.rotates.name} a new secret?`}
+          title={`Give ${labelOf(dialog.rotates)} a new secret?`}
           action="New secret"
           close={() => setDialog(null)}
           perform={() => rotate(dialog.rotates)}
@@ -122,7 +127,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       )}
       {dialog !== null && dialog !== "new" && "revokes" in dialog && (
         <Dialog
-          title={`Revoke ${dialog.revokes.name}?`}
+          title={`Revoke ${labelOf(dialog.revokes)}?`}
           action="Revoke"
           kind="danger"
           close={() => setDialog(null)}
@@ -131,11 +136,29 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
             page.reload();
           }}
         >
-          <p>Its open connections are closed at once, and its requests are refused within ten seconds.</p>
+          <p>
+            It was created on {formatTime(dialog.revokes.created_at)}. Its open connections are closed at once, and its
+            requests are refused within ten seconds.
+          </p>
         </Dialog>
       )}
     </section>
   );
+}
+
+async function readAllTokens({ admin }: Session): Promise<readonly Token[]> {
+  const tokens: Token[] = [];
+  for (let cursor: string | null = ""; cursor !== null;) {
+    const page: TokenPage = await admin.listTokens({ limit: 1000, cursor });
+    tokens.push(...page.tokens);
+    cursor = page.cursor;
+  }
+  return tokens;
+}
+
+function expiryOf({ expires_at: time }: Token): VNode | string {
+  if (time === null) return "never";
+  return Date.parse(time) > Date.now() ? formatTime(time) : <span class="health-bad">expired {formatTime(time)}</span>;
 }
 
 function limitsOf({ keys, bytes, requests_per_second: rate }: Quotas): string[] {
@@ -213,12 +236,13 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
   const limits = useLimits();
   const perform = async (): Promise<void> => {
     const [ofGroups, ofPrefixes] = [listIn(groups), listIn(prefixes)];
+    const ttlMs = durationMsIn(ttl);
     const made = await session.admin.createToken({
       name,
       role,
       ...(ofGroups.length > 0 && { groups: ofGroups }),
       ...(ofPrefixes.length > 0 && { prefixes: ofPrefixes }),
-      ...(ttl.trim() !== "" && { ttl: ttl.trim() }),
+      ...(ttlMs !== null && { ttl: `${ttlMs}ms` }),
       quotas: limits.read(),
     });
     done(made);
@@ -255,8 +279,11 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
 function ChangeLimits({ session, token, done, close }: UseOptions & { readonly done: () => void }): VNode | null {
   const limits = useLimits(token.quotas);
   const perform = async (): Promise<void> => {
-    // A limit that is left out stays as it is, and 0 removes it.
-    const quotas = { keys: 0, bytes: 0, requests_per_second: 0, ...limits.read() };
+    // A limit that is left out stays as it is, and 0 removes it. Another admin may have changed the unedited ones.
+    const typed = Object.entries({ keys: 0, bytes: 0, requests_per_second: 0, ...limits.read() });
+    const quotas = Object.fromEntries(
+      typed.filter(([name, limit]) => limit !== (token.quotas[name as keyof Quotas] ?? 0)),
+    );
     await session.admin.updateToken(token.id, { quotas });
     done();
   };

@@ -11,12 +11,13 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
-import { coversKeys, describeRights, mayWrite } from "../rights.ts";
+import { coversKeys, describeRights, mayWrite, readablePrefixes } from "../rights.ts";
 import { go } from "../route.ts";
 import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
 import { Follow } from "./follow.tsx";
-import { shownName } from "./names.ts";
+import { folderOf, shownName } from "./names.ts";
+import { usePages } from "./pages.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { reservedPrefix } from "./reserved.ts";
 import { KeyList } from "./selection.tsx";
@@ -37,6 +38,8 @@ interface FolderOptions {
   readonly reverse: boolean;
   readonly selected: string | null;
   readonly link: Link;
+  /** The number of changes that this page has made. */
+  readonly changes: number;
   readonly changed: () => void;
   /** Called after the folder was deleted, with its prefix and a revision from before the deletion. */
   readonly deleted: (folder: PastFolder) => void;
@@ -47,7 +50,7 @@ interface FolderOptions {
 export function Folder(options: FolderOptions): VNode | null {
   const { session, prefix, link } = options;
   if (coversKeys(session.rights, prefix)) return <Keys {...options} />;
-  const inside = session.rights.prefixes.filter((own) => own.startsWith(prefix));
+  const inside = readablePrefixes(session.rights, prefix);
   if (inside.length === 0) return <p class="empty">{describeRights(session.rights)}</p>;
   return (
     <ul class="keys">
@@ -64,35 +67,44 @@ export function Folder(options: FolderOptions): VNode | null {
 
 /** Loads the keys of a folder. When a key changes, it reloads all pages that the user has opened. */
 function Keys(options: FolderOptions): VNode | null {
-  const { session, prefix, revision, reverse } = options;
-  const pages = useRef(1);
-  const [longer, setLonger] = useState<{ readonly of: Page; readonly page: Page }>();
-  const [problem, setProblem] = useState<unknown>();
+  const { session, prefix, revision, reverse, changes } = options;
   const listing = { prefix, revision, reverse };
-  const { value, error, isLoading, reload } = useLoaded(() => listFolder(session, listing, pages.current), "");
+  const {
+    value: page,
+    error,
+    isLoading,
+    reload,
+    showMore,
+  } = usePages(
+    () => listFolder(session, listing),
+    (before) => (before.cursor === null ? null : listMore(session, listing, before)),
+  );
   // A change only marks the list as outdated, and it is reloaded once the current load has ended. A reload at once
   // would discard that load, so a busy folder would never be shown again.
   const [isOutdated, setOutdated] = useState(false);
   const [dialog, setDialog] = useState<FolderDialog>(null);
+  const firstChanges = useRef(changes).current;
+  useEffect(() => setOutdated(changes !== firstChanges), [changes]);
   useEffect(() => {
     if (!isOutdated || isLoading || dialog !== null) return;
     setOutdated(false);
     reload();
   }, [isOutdated, isLoading, dialog]);
-  if (value === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} retry={reload} />;
-  const page = longer?.of === value ? longer.page : value;
-  const showMore = async (): Promise<void> => {
-    pages.current += 1;
-    setProblem(undefined);
-    await listMore(session, listing, page).then((next) => setLonger({ of: value, page: next }), setProblem);
-  };
+  if (page === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} retry={reload} />;
   return (
     <>
       {revision === 0 && session.reads.consistency !== "stale" && (
-        <Follow session={session} kind="folder" name={prefix} seen={value.revision} changed={() => setOutdated(true)} />
+        <Follow
+          key={changes}
+          session={session}
+          kind="folder"
+          name={prefix}
+          seen={page.revision}
+          changed={() => setOutdated(true)}
+        />
       )}
       <Contents {...options} page={page} dialog={dialog} setDialog={setDialog} />
-      <Problem error={problem ?? error} />
+      <Problem error={error} retry={reload} />
       {page.cursor !== null && <Button onClick={showMore}>Show more</Button>}
     </>
   );
@@ -143,8 +155,9 @@ function Contents(options: ContentsOptions): VNode {
         )}
       </div>
       <KeyList
+        key={options.changes}
         session={session}
-        prefix={prefix}
+        prefix={folderOf(prefix)}
         items={items}
         revision={revision}
         current={selected}
@@ -155,7 +168,7 @@ function Contents(options: ContentsOptions): VNode {
         {folders.map((folder) => (
           <li key={folder}>
             <a class="folder" href={link({ prefix: folder })}>
-              {shownName(folder.slice(prefix.length))}
+              {shownName(folder.slice(folderOf(prefix).length))}
               {folder === reservedPrefix && <span class="facts">limits and results of once</span>}
             </a>
           </li>

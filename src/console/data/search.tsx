@@ -1,14 +1,16 @@
 /** Finds the keys of a folder and its subfolders whose names contain a text. */
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { formatCount, plural } from "../../support/format.ts";
-import { useLoaded } from "../loading.ts";
+import { Freshness } from "../freshness.tsx";
 import { Button, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";
 import type { Session } from "../session.ts";
+import { findMore, newSearch } from "./matches.ts";
+import { folderOf, shownName } from "./names.ts";
+import { usePages } from "./pages.ts";
 import { KeyList } from "./selection.tsx";
-import { findItems, type Matches } from "./store.ts";
 
 interface Options {
   readonly session: Session;
@@ -17,33 +19,39 @@ interface Options {
   readonly revision: number;
   readonly selected: string | null;
   readonly linkOf: (name: string) => string;
+  /** The address of the same search in all keys. */
+  readonly everywhere: string;
+  /** The number of changes that this page has made. */
+  readonly changes: number;
   readonly changed: () => void;
 }
 
-export function SearchResults({ session, prefix, text, revision, selected, linkOf, changed }: Options): VNode {
-  const [further, setFurther] = useState<Matches>();
-  const [problem, setProblem] = useState<unknown>();
-  const first = useLoaded(
-    () => findItems(session, prefix, text, { items: [], searched: 0, cursor: null, revision }),
-    "first",
+export function SearchResults(options: Options): VNode {
+  const { session, prefix, text, revision, selected, linkOf, everywhere, changes, changed } = options;
+  const search = usePages(
+    () => findMore(session, text, newSearch(session, prefix, revision)),
+    (before) => (before.remaining.length === 0 ? null : findMore(session, text, before)),
   );
-  const found = further ?? first.value;
-  if (found === undefined) {
-    return first.error === undefined ? <Waiting rows={8} /> : <Problem error={first.error} retry={first.reload} />;
-  }
-  const searchFurther = (): Promise<void> => {
-    setProblem(undefined);
-    return findItems(session, prefix, text, found).then(setFurther, setProblem);
-  };
+  const { value: found, error, reload } = search;
+  useEffect(() => (search.isLoading && found === undefined ? undefined : reload()), [changes]);
+  if (found === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} retry={reload} />;
+  const isComplete = found.remaining.length === 0;
   return (
     <>
       <p class="count muted" role="status">
         {plural(found.items.length, "match", "matches")} in{" "}
-        {found.cursor === null ? plural(found.searched, "key") : `the first ${formatCount(found.searched)} keys`}
+        {isComplete ? plural(found.searched, "key") : `the first ${formatCount(found.searched)} keys`}
+        {prefix !== "" && (
+          <>
+            {" "}
+            of <code>{shownName(prefix)}</code> · <a href={everywhere}>Search all keys</a>
+          </>
+        )}
       </p>
       <KeyList
+        key={changes}
         session={session}
-        prefix={prefix}
+        prefix={folderOf(prefix)}
         items={found.items}
         revision={revision}
         current={selected}
@@ -51,8 +59,8 @@ export function SearchResults({ session, prefix, text, revision, selected, linkO
         isEditable={revision === 0 && mayWrite(session.rights)}
         changed={changed}
       />
-      <Problem error={problem} />
-      {found.cursor !== null && <Button onClick={searchFurther}>Search further</Button>}
+      {!isComplete && <Button onClick={search.showMore}>Search further</Button>}
+      <Freshness of={search} name="matches" />
     </>
   );
 }

@@ -11,11 +11,10 @@
 import { percent } from "../../client/base/bytes.ts";
 import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
 import { entryOf, type JsonObject } from "../../client/base/json.ts";
-import { matchesFilter } from "../input.ts";
 import type { Session } from "../session.ts";
-import { bytesOfName, nameOf, shownName } from "./names.ts";
+import { bytesOfName, nameOf } from "./names.ts";
 import type { Properties } from "./properties.ts";
-import { reservedKeyOf, reservedPrefix } from "./reserved.ts";
+import { reservedPrefix } from "./reserved.ts";
 
 /** A stored key as the page uses it. */
 export interface Item extends Omit<Entry, "updatedAt"> {
@@ -85,41 +84,6 @@ async function listPage(
   });
   const items = page.entries.map((entry) => itemOf(entry));
   return { folders: page.commonPrefixBytes.map(nameOf), items, cursor: page.cursor, revision: page.revision };
-}
-
-/** The state of a search. */
-export interface Matches {
-  readonly items: readonly Item[];
-  /** The number of keys that were compared. */
-  readonly searched: number;
-  readonly cursor: string | null;
-  /** The revision that is searched, or 0 for the present. */
-  readonly revision: number;
-}
-
-const maxSearchedPages = 10;
-
-/** Continues a search for names that contain a text. The API selects keys only by their beginning. */
-export async function findItems(session: Session, prefix: string, text: string, before: Matches): Promise<Matches> {
-  let found = before;
-  for (let pages = 0; pages < maxSearchedPages; pages += 1) {
-    const { items, searched, cursor, revision } = found;
-    const range = { prefix: bytesOfName(prefix), keysOnly: true, limit: 1000, cursor };
-    const page = await session.client.list({ ...range, ...session.reads, ...(revision !== 0 && { revision }) });
-    const matches = page.entries
-      .map((entry) => itemOf(entry))
-      .filter(({ name }) =>
-        [name.slice(prefix.length), reservedKeyOf(name)?.name ?? ""].some((one) => matchesFilter(text, shownName(one))),
-      );
-    found = {
-      items: [...items, ...matches],
-      searched: searched + page.entries.length,
-      cursor: page.cursor,
-      revision: revision || page.revision,
-    };
-    if (page.cursor === null || found.items.length - before.items.length >= pageItems) break;
-  }
-  return found;
 }
 
 /** The client's `get` returns neither the author nor the exact digits of the metadata. */
@@ -372,6 +336,6 @@ function pathOf(name: string): string {
   return `kv/${percent(bytesOfName(name))}`;
 }
 
-function itemOf(entry: Entry, updatedBy: string | null = null): Item {
+export function itemOf(entry: Entry, updatedBy: string | null = null): Item {
   return { ...entry, name: nameOf(entry.keyBytes), updatedAt: entry.updatedAt ?? null, updatedBy };
 }

@@ -10,13 +10,13 @@
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { Button } from "../parts.tsx";
-import { describeRights, mayWrite } from "../rights.ts";
+import { describeRights, mayWrite, readablePrefixes } from "../rights.ts";
 import { go, linkTo, type Route } from "../route.ts";
 import type { Session } from "../session.ts";
 import { EntryPanel } from "./entry.tsx";
 import { Folder, type Link } from "./folder.tsx";
 import { useKeyFocus } from "./focus.ts";
-import { foldersOf, shownName } from "./names.ts";
+import { folderOf, foldersOf, shownName } from "./names.ts";
 import { NewKey } from "./new-key.tsx";
 import { useOutage } from "./outage.ts";
 import { type PastFolder, UndoNotice } from "./put-back.tsx";
@@ -34,8 +34,8 @@ export function DataView({ session: own, route }: { readonly session: Session; r
   const hasOutage = useOutage(own, parameters.toString());
   const session = useMemo(() => (hasOutage ? own.stale() : own), [own, hasOutage]);
   const [isAdding, setAdding] = useState(false);
-  const [reloads, setReloads] = useState(0);
-  const changed = (): void => setReloads((before) => before + 1);
+  const [changes, setChanges] = useState(0);
+  const changed = (): void => setChanges((before) => before + 1);
   const [deleted, setDeleted] = useState<(PastFolder & { readonly group: string }) | null>(null);
   const [outcome, setOutcome] = useState<{ readonly prefix: string; readonly text: string } | null>(null);
   const returned = (text: string): void => {
@@ -55,7 +55,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
       reverse: (to.reverse ?? reverse) ? "1" : "",
     });
   };
-  const listing = `${session.group} ${prefix} ${contains} ${revision} ${reverse} ${reloads} ${hasOutage}`;
+  const listing = `${session.group} ${prefix} ${contains} ${revision} ${reverse} ${hasOutage}`;
   useKeyFocus(name, (key) => link({ key }));
   return (
     <>
@@ -80,7 +80,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
           {!mayWrite(own.rights) && <p class="muted">{describeRights(own.rights)}</p>}
           <TimeSlider
             session={session}
-            prefix={prefix}
+            prefix={readablePrefixes(session.rights, prefix)[0] ?? session.rights.prefixes[0] ?? ""}
             revision={revision}
             choose={(at) => go(link({ revision: at, ...(name !== null && { key: name }) }))}
           />
@@ -101,6 +101,8 @@ export function DataView({ session: own, route }: { readonly session: Session; r
               revision={revision}
               selected={name}
               linkOf={(key) => link({ key })}
+              everywhere={link({ prefix: "", contains })}
+              changes={changes}
               changed={changed}
             />
           ) : (
@@ -112,6 +114,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
               reverse={reverse}
               selected={name}
               link={link}
+              changes={changes}
               changed={changed}
               deleted={(folder) => {
                 setDeleted({ ...folder, group: session.group });
@@ -150,7 +153,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
 
 function Trail({ prefix, link }: { readonly prefix: string; readonly link: Link }): VNode | null {
   const folders = foldersOf(prefix);
-  const rest = prefix.slice(folders.at(-1)?.prefix.length ?? 0);
+  const rest = prefix.slice(folderOf(prefix).length);
   return (
     <nav class="trail" aria-label="Folder">
       <a href={link({ prefix: "" })}>All keys</a>
@@ -180,7 +183,7 @@ function Search({ prefix, contains, link }: SearchOptions): VNode | null {
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
-        go(link(isPartial ? { prefix, contains: text } : { prefix: text }));
+        go(link(isPartial ? { prefix: folderOf(prefix), contains: text } : { prefix: text }));
       }}
     >
       <select
