@@ -21,7 +21,7 @@ import { assert } from "../../raft/assert.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { machineTables } from "../../sql/definitions.ts";
 import { asidePrefix, keptResultsTable } from "../../sql/own-names.ts";
-import { hasRows } from "../../sql/table-shape.ts";
+import { hasRows, readSchema } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { StateMachine } from "../../state-machine.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "../base/answers.ts";
@@ -31,7 +31,7 @@ import { stagingStopsAt } from "../capacity/capacity-keeper.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
 import { hasCommandAfter } from "../snapshot/backup-notices.ts";
-import type { MachineSnapshots } from "../snapshot/machine-snapshots.ts";
+import { type MachineSnapshots, ownTables } from "../snapshot/machine-snapshots.ts";
 import { readSetAside } from "../snapshot/set-aside.ts";
 import { exportIndex, exportPeer } from "../snapshot/snapshot-store.ts";
 import { defaultSnapshotLimits } from "../snapshot/snapshots.ts";
@@ -160,6 +160,8 @@ export class RescueCalls {
     const inherited = readRecord(sql)?.inherited;
     const isInDoubt = (table: string): boolean => inherited?.includes(folded(table)) !== false && hasRows(sql, table);
     const tables = machineTables(sql).filter((table) => table !== keptResultsTable);
+    // A virtual table has rows of its own too, and no export of 0.9.0 has them.
+    const stored = ownTables(readSchema(sql), tables).map(({ name }) => name);
     return {
       epoch: epochOf(identity.groupId),
       generation: generationOf(identity.groupId),
@@ -175,7 +177,7 @@ export class RescueCalls {
       restoredExport: node && restoredExportOf(node, lifecycle),
       bytes: sql.databaseSize,
       tables: tables.map(folded),
-      inherited: [...tables.filter(isInDoubt), ...readSetAside(sql).map((name) => name.slice(asidePrefix.length))].map(
+      inherited: [...stored.filter(isInDoubt), ...readSetAside(sql).map((name) => name.slice(asidePrefix.length))].map(
         folded,
       ),
     };
