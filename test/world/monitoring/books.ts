@@ -13,7 +13,7 @@ import { usualSettings, World } from "../world.ts";
 
 export const registry = "_system/_monitor";
 export type Kind = "object" | "machine";
-export type Release = "sound" | "failing migration" | "failing setup";
+export type Release = "sound" | "failing migration" | "failing setup" | "failing apply";
 
 function bookClass(release: Release) {
   return class Book extends Replicated {
@@ -43,9 +43,10 @@ function codeOf(kind: Kind, release: Release): NodeClass {
   if (kind === "object") return bookClass(release) as never;
   return nodeClassOf((sql) => {
     sql.exec("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, text)");
-    if (release !== "sound") sql.exec("ALTER TABLE orderz ADD COLUMN fee");
+    if (release === "failing migration" || release === "failing setup") sql.exec("ALTER TABLE orderz ADD COLUMN fee");
     const place = (index: number, text: string): Uint8Array => {
       if (text === "invalid") throw new Error("This order is invalid.");
+      if (text === "poison" && release === "failing apply") throw new Error("This order is poisoned.");
       sql.exec("INSERT INTO orders VALUES (?, ?)", index, text);
       return encode("");
     };
@@ -108,19 +109,28 @@ export class Books extends World {
     );
   }
 
-  release(release: Release): void {
+  /** @param objects those that get the code. Default: all */
+  release(release: Release, objects = [...this.objects.keys()]): void {
     this.nodeClass = codeOf(this.kind, release);
-    for (const object of this.objects.values()) Object.assign(object, { nodeClass: this.nodeClass }).restart();
+    for (const name of objects) Object.assign(this.object(name), { nodeClass: this.nodeClass }).restart();
   }
 
   stop(...objects: string[]): void {
     for (const name of objects) Object.assign(this.object(name), { isDown: true, alarmLagMs: 30_000 }).crash();
   }
 
-  get(path: string): Promise<{ readonly status: number; readonly text: string }> {
+  get(path: string, init?: RequestInit): Promise<{ readonly status: number; readonly text: string }> {
     return this.request(async (env) => {
-      const response = await createApp().fetch(new Request(`http://localhost${path}`), env);
+      const response = await createApp().fetch(new Request(`http://localhost${path}`, init), env);
       return { status: response.status, text: await response.text() };
+    });
+  }
+
+  post(path: string, body: object): ReturnType<Books["get"]> {
+    return this.get(path, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify(body),
     });
   }
 

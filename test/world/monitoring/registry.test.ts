@@ -172,15 +172,74 @@ test("a group serves as quickly while its registry hangs, health is not ok, and 
   expect(await firstCall(true)).toBeCloseTo(await firstCall(false), -1);
 });
 
-test("a state machine in dispute is named", () =>
-  play(new Books("machine", { mayDiffer: true }), async (books) => {
+const clusterPath = "/v1/groups/BOOK%2Facme/cluster";
+
+/** Expects that the finding ends within a minute, without a call of the application. */
+async function expectEnd(books: Books): Promise<void> {
+  books.heal();
+  await books.sleep(50_000);
+  expect(await books.health()).toMatchObject({ level: "ok", findings: [], bindings: [{ groups: 1, failing: 0 }] });
+  expect(await books.place("acme")).toBe(true);
+}
+
+test.for([1, 2])("a state machine in dispute is named within a minute, until it is settled (seed %i)", (seed) =>
+  play(new Books("machine", { seed, mayDiffer: true }), async (books) => {
     await books.place("acme");
     await books.sleep(minute);
     for (const id of ["n2", "n3"]) books.object(`acme/${id}`).sql.exec("UPDATE orders SET text = ?", id);
     for (let calls = 0; calls < 100 && (await books.place("acme")); calls += 1) await books.sleep(200);
-    await books.sleep(3000);
-    expect(await books.findings()).toContain("BOOK/acme data_disputed");
-  }));
+    for (const waitMs of [3000, hour]) {
+      await books.sleep(waitMs);
+      expect(await books.findings()).toContain("BOOK/acme data_disputed");
+    }
+    expect(await books.post(`${clusterPath}/settle`, { node: "n2" })).toMatchObject({ status: 200 });
+    await expectEnd(books);
+  }),
+);
+
+test.for(["a skip", "a deploy"])(
+  "a state machine that has stopped at an entry is named within a minute, until %s",
+  (remedy) =>
+    play(new Books("machine", { mayDiffer: true }), async (books) => {
+      await books.place("acme");
+      const leader = `acme/${books.leader("acme")}`;
+      const followers = ids.map((id) => `acme/${id}`).filter((name) => name !== leader);
+      for (const name of followers) Object.assign(books.object(name), { onAbort: () => books.object(name).crash() });
+      books.release("failing apply", followers);
+      expect(await books.place("acme", "poison")).toBe(true);
+      if (remedy === "a skip") books.stop(leader);
+      await books.sleep(20_000);
+      expect(await books.place("acme")).toBe(false);
+      await books.sleep(3000);
+      const { findings } = await books.health();
+      const stopped = findings.find(({ code }) => code === "node_paused");
+      expect(stopped).toMatchObject({ group: "BOOK/acme", text: expect.stringContaining("poisoned") as unknown });
+      const entry = Number(/--group BOOK\/acme skip (\d+)/.exec(JSON.stringify(stopped))?.[1]);
+      const { status, text } = await books.post(`${clusterPath}/skip`, { entry });
+      // A leader that has applied the entry keeps it from being skipped.
+      expect([status, text]).toEqual(remedy === "a skip" ? [200, text] : [409, expect.stringContaining("applied")]);
+      if (remedy === "a deploy") books.release("sound");
+      await expectEnd(books);
+    }),
+);
+
+test.for([3000, 5 * minute])("an idle object whose migration fails calls nothing (idle for %i ms before)", (idleMs) =>
+  play(new Books("object"), async (books) => {
+    await books.place("acme");
+    await books.sleep(idleMs);
+    books.release("failing migration");
+    expect(await books.place("acme")).toBe(false);
+    await books.sleep(2 * minute);
+    const { requests } = books.bill();
+    await books.sleep(10 * minute);
+    expect(books.bill().requests).toBe(requests);
+    expect(await books.findings()).toEqual(["BOOK/acme start_failed"]);
+    await books.sleep(2 * minute);
+    const checked = books.bill().requests;
+    await books.sleep(10 * minute);
+    expect(books.bill().requests).toBe(checked);
+  }),
+);
 
 test("a failure that only its caller had is a warning until a check has asked the nodes", () =>
   play(new Books("machine"), async (books) => {
