@@ -200,6 +200,20 @@ describe.skipIf(!hasBrowser)("the laboratory", () => {
     expect(await picture(await open(page.url()))).toEqual(await picture(page));
   });
 
+  test("offers no cut to a single server", async () => {
+    const page = await open(`${address}#story=lesson&scene=2&at=0`);
+    const all = page.getByRole("button", { name: "All", exact: true });
+    expect(await all.getAttribute("aria-disabled")).toBe("true");
+    await all.dispatchEvent("click");
+    expect(await (await open(page.url())).getByRole("alert").count()).toBe(0);
+  });
+
+  test("says in words why a joint configuration refuses a change", async () => {
+    const scene = stepOf("joint-change", "Now S2 has both majorities") + 1;
+    const page = await open(`${address}#story=joint-change&scene=${scene}&at=0&do=0+add-member+S2+S5`);
+    expect(await textOf(page, ".sentence")).toContain("because the group must first leave its joint configuration");
+  });
+
   test("says why a link can't be replayed, and if another release has made it", async () => {
     const page = await open(`${address}#story=election&at=0&do=5+<b>x</b>`);
     expect(await page.getByRole("alert").innerText()).toBe(
