@@ -98,7 +98,9 @@ export function UnfinishedDeletion({ session, deletion, done }: UnfinishedOption
   const finish = async (): Promise<void> => {
     const result = await session.admin.deleteGroup(group, request).catch((error: unknown) => {
       const isReused = error instanceof RaftError && ["not_confirmed", "idempotency_key_reused"].includes(error.code);
-      throw isReused ? new Error("A new group has taken this name. The cron trigger deletes the old data.") : error;
+      throw isReused
+        ? new Error("A new group has taken this name. Only a cron trigger can delete the old data now.")
+        : error;
     });
     done({ ...deletion, remaining: result.remaining });
     if (result.remaining.length > 0) throw new Error(`There is still no response from ${result.remaining.join(", ")}.`);
@@ -106,8 +108,8 @@ export function UnfinishedDeletion({ session, deletion, done }: UnfinishedOption
   return (
     <>
       <p class="notice" role="status">
-        <b>{group} is still being deleted.</b> Its data remains on {remaining.join(", ")}, which did not respond. The
-        deployment's cron trigger keeps trying.{" "}
+        <b>{group} is still being deleted.</b> Its data remains on {remaining.join(", ")}, which did not respond. If the
+        deployment has a cron trigger, that keeps trying.{" "}
         <Button onClick={() => work.run(finish)} disabled={work.isBusy} of={group}>
           Finish deleting
         </Button>

@@ -68,16 +68,25 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
       {all.length > 0 && shown.length === 0 && <p class="empty">No token matches.</p>}
       {shown.length > 0 && (
         <Table
-          columns={["Name", "Role", "Groups", "Keys", "Limits", "Created", "Expires"]}
+          columns={["Name and creation", "Role", "Groups", "Keys", "Limits", "Expires"]}
           rows={shown.map((token) => ({
             key: token.id,
             cells: [
-              labelOf(token),
+              <>
+                {token.name}
+                <br />
+                <small class="muted whole">{formatTime(token.created_at)}</small>
+                {labelOf(token) !== token.name && (
+                  <>
+                    <br />
+                    <small class="muted whole">{token.id}</small>
+                  </>
+                )}
+              </>,
               <span class="whole">{token.role}</span>,
               token.groups.includes("*") ? "all" : token.groups.join(", "),
               token.prefixes.length === 0 ? "all" : token.prefixes.map(shownName).join(", "),
-              limitsOf(token.quotas).join(", ") || "none",
-              formatTime(token.created_at),
+              limitsOf(token.quotas).join(", ") || <span class="whole">none</span>,
               expiryOf(token),
             ],
             actions: (
@@ -153,7 +162,9 @@ async function readAllTokens({ admin }: Session): Promise<readonly Token[]> {
     tokens.push(...page.tokens);
     cursor = page.cursor;
   }
-  return tokens;
+  return tokens.toSorted(
+    (one, other) => one.name.localeCompare(other.name) || one.created_at.localeCompare(other.created_at),
+  );
 }
 
 function expiryOf({ expires_at: time }: Token): VNode | string {
