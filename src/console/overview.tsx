@@ -21,7 +21,8 @@ import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Problem } from "./parts.tsx";
 import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";
 import { linkTo } from "./route.ts";
-import { messageOf, type Session, storeUrl } from "./session.ts";
+import { messageOf } from "./problems.ts";
+import { type Session, storeUrl } from "./session.ts";
 import { snippetsFor } from "./snippets.ts";
 import { Table } from "./table.tsx";
 

@@ -3,7 +3,7 @@
 import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { useUnsaved } from "./leaving.ts";
-import { messageOf } from "./session.ts";
+import { messageOf } from "./problems.ts";
 import { type Runner, useWork, type Work } from "./work.ts";
 
 /** Shows the error, if any. */
@@ -179,6 +179,28 @@ export function Field({ label, value, onInput, hint, isSecret = false, required 
       </label>
       {hint !== undefined && <small id={hintId}>{hint}</small>}
     </div>
+  );
+}
+
+interface ChoiceOptions<Value> {
+  readonly label: string;
+  /** If it is undefined, the form can't be sent until the user has chosen. */
+  readonly value: Value | undefined;
+  readonly options: readonly (readonly [value: Value, label: string])[];
+  readonly onChange: (value: Value) => void;
+}
+
+export function Choice<Value extends string>({ label, value, options, onChange }: ChoiceOptions<Value>): VNode {
+  const name = useId();
+  return (
+    <fieldset class="choice">
+      <legend>{label}</legend>
+      {options.map(([one, text]) => (
+        <label key={one}>
+          <input type="radio" name={name} required checked={one === value} onChange={() => onChange(one)} /> {text}
+        </label>
+      ))}
+    </fieldset>
   );
 }
 

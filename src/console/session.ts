@@ -81,11 +81,3 @@ export function clearToken(): void {
   sessionStorage.removeItem(storedToken);
   localStorage.removeItem(storedToken);
 }
-
-/** The message of an error, without its code and without advice for programs. */
-export function messageOf(error: unknown): string {
-  if (error instanceof RaftError) {
-    return error.message.slice(error.code.length + 2).replace(" GET /v1/token shows what you may do.", "");
-  }
-  return error instanceof Error ? error.message : String(error);
-}

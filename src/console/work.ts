@@ -27,6 +27,7 @@ export interface Runner extends State {
 export function useWork(): Runner {
   const [state, setState] = useState<State>({ phase: "idle" });
   const running = useRef<AbortController | null>(null);
+  const isStopAsked = useRef(false);
   const update = (change: Partial<State>): void => setState((before) => ({ ...before, ...change }));
   const isBusy = state.phase === "running" || state.phase === "stopping";
   useLeaveQuestion(isBusy ? "An action is still running, and may be left half done. Leave anyway?" : null);
@@ -34,11 +35,12 @@ export function useWork(): Runner {
   const run: Runner["run"] = async (perform) => {
     if (running.current !== null) return false;
     const { signal } = (running.current = new AbortController());
+    isStopAsked.current = false;
     setState({ phase: "running" });
     try {
       await perform({ signal, report: (progress) => update({ progress }) });
-      setState({ phase: signal.aborted ? "late" : "idle" });
-      return !signal.aborted;
+      setState({ phase: isStopAsked.current ? "late" : "idle" });
+      return !isStopAsked.current;
     } catch (error) {
       // The client wraps the reason of the signal.
       const isStop = signal.aborted && [error, (error as Error | undefined)?.cause].includes(signal.reason);
@@ -50,6 +52,7 @@ export function useWork(): Runner {
   };
   const stop = (): void => {
     if (running.current === null) return;
+    isStopAsked.current = true;
     running.current.abort();
     update({ phase: "stopping" });
   };

@@ -3,6 +3,7 @@
 import type { VNode } from "preact";
 import type { Finding } from "../../client/index.ts";
 import { Button } from "../parts.tsx";
+import { adviceOf } from "../problems.ts";
 import { tones } from "./status.ts";
 
 interface Options {
@@ -16,7 +17,7 @@ interface Options {
 export function Findings({ findings, replace, isOld }: Options): VNode {
   return (
     <>
-      {findings?.map(({ level, text, advice, nodes, replaceable = false }) =>
+      {findings?.map(({ code, level, text, advice, nodes, replaceable = false }) =>
         // A recovery, a replacement or a skipped entry can lose data if the problem has ended meanwhile.
         isOld && (level === "critical" || replaceable) ? (
           <p key={text} class="notice">
@@ -24,7 +25,10 @@ export function Findings({ findings, replace, isOld }: Options): VNode {
           </p>
         ) : (
           <p key={text} class={`notice ${tones[level]}`}>
-            <b>{text}</b> {advice.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}{" "}
+            <b>{text}</b>{" "}
+            {(replace === null ? advice : adviceOf({ code, advice }))
+              .split("`")
+              .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}{" "}
             {replace !== null &&
               replaceable &&
               nodes.map((id) => (

@@ -2,12 +2,14 @@
 
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { hasCode } from "../../client/base/errors.ts";
 import type { GroupState } from "../../client/index.ts";
 import { findSuccessor } from "../../client/administration/node-changes.ts";
 import { repairWarning } from "../../client/administration/repair-warning.ts";
 import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
+import type { Work } from "../work.ts";
 import { nextNodeName, regionWarning, replaceNode, successorOf } from "./replacement.ts";
 import { spareOf } from "./status.ts";
 
@@ -45,20 +47,27 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
     if (action.kind !== "add" && action.kind !== "remove") return;
     void repairWarning(session.admin, "Replace").then(setOfRepair);
   }, []);
-  const [progress, setProgress] = useState<string | null>(null);
-  const [closing] = useState(() => new AbortController());
-  useEffect(() => () => closing.abort(), []);
-  const perform = async (): Promise<void> => {
+  /** Undefined until the group has refused to have two voters. */
+  const [allowsTwo, setAllowsTwo] = useState<boolean>();
+  const change = async ({ signal, report }: Work): Promise<unknown> => {
     const { admin } = session;
     const placement = region === "" ? {} : { location_hint: region };
-    if (action.kind === "add") await admin.addMember({ id, promote: true, ...placement });
-    else if (action.kind === "replace") {
-      await replaceNode(admin, { old: action.id, name: typedId, region }, closing.signal, setProgress).finally(() =>
-        setProgress(null),
-      );
-    } else if (action.kind === "transfer") await admin.transferLeadership(action.id);
-    else await admin[`${action.kind}Member`](action.id);
-    done();
+    const options = { force: allowsTwo === true };
+    if (action.kind === "add") return await admin.addMember({ id, promote: true, ...placement }, options);
+    if (action.kind === "transfer") return await admin.transferLeadership(action.id);
+    if (action.kind !== "replace") return await admin[`${action.kind}Member`](action.id, options);
+    return await replaceNode(admin, { old: action.id, name: typedId, region }, signal, report);
+  };
+  const perform = async (work: Work): Promise<void> => {
+    try {
+      await change(work);
+    } catch (error) {
+      if (hasCode(error, "two_voters") && action.kind !== "replace") setAllowsTwo(false);
+      throw error;
+    } finally {
+      // A stopped or failed change may have changed the members too.
+      done();
+    }
   };
   const word = action.kind.charAt(0).toUpperCase() + action.kind.slice(1);
   return (
@@ -67,6 +76,9 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
       action={word}
       kind={action.kind === "remove" ? "danger" : "main"}
       perform={perform}
+      {...(action.kind === "replace" && {
+        toFinish: `To finish, press Replace again, now or later, with the name ${id}. To give up, remove ${id} if it has joined.`,
+      })}
       close={close}
     >
       {isNew && (
@@ -92,10 +104,11 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
       <p>{costOf(state, action)}</p>
       {warning !== null && <p class="notice">{warning}</p>}
       {ofRepair !== null && <p class="notice">{ofRepair}</p>}
-      {progress !== null && (
-        <p class="notice good" role="status">
-          {progress}
-        </p>
+      {allowsTwo !== undefined && (
+        <label class="check">
+          <input type="checkbox" checked={allowsTwo} onChange={(event) => setAllowsTwo(event.currentTarget.checked)} />{" "}
+          Allow two voters, and skip the checks that they respond and have caught up
+        </label>
       )}
     </Dialog>
   );
@@ -122,7 +135,7 @@ function costOf({ nodes }: GroupState, action: MemberAction): string {
   const voters = nodes.filter(({ member }) => member === "voter");
   if (action.kind === "transfer") return "Writes wait for one election, usually less than a round trip to the voters.";
   if (action.kind === "replace") {
-    return `The new node first receives all data, and then takes over from ${action.id} in one step. Keep this page open until then. If you cancel, the new node stays a learner until you replace ${action.id} again. If you change the suggested name, enter the same one then.`;
+    return `The new node first receives all data, and then takes over from ${action.id} in one step. Keep this page open until then.`;
   }
   const isVoter = action.kind !== "add" && voters.some(({ id }) => id === action.id);
   const change = action.kind === "add" || action.kind === "promote" ? 1 : isVoter ? -1 : 0;

@@ -70,5 +70,21 @@ export async function replaceNode(
     report(isLast ? `${by.id} takes over from ${old}…` : `${by.id} is receiving the data…`);
     return changes;
   };
-  await changeInSteps(admin, [by.id], next, signal);
+  // A change in flight is never aborted, because it could take effect after the page has said how far it got.
+  const steady: typeof admin = {
+    listMembers: (options) => admin.listMembers(options),
+    request: (path, options) => admin.request(path, { ...options, signal: undefined }),
+  };
+  try {
+    await changeInSteps(steady, [by.id], next, signal);
+  } catch (error) {
+    const present = (await admin.listMembers().catch(() => undefined))?.members;
+    const [leaving, joining] = [old, by.id].map((id) => present?.find((member) => member.id === id));
+    if (signal.aborted && leaving === undefined && joining !== undefined) return;
+    if (present === undefined) report(`${by.id} may have joined already.`);
+    else if (joining === undefined) report(`${by.id} has not joined.`);
+    else report(`${by.id} has joined as a ${joining.role}${leaving ? `, and ${old} is still a member` : ""}.`);
+    signal.throwIfAborted();
+    throw error;
+  }
 }

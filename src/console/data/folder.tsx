@@ -14,14 +14,14 @@ import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { coversKeys, describeRights, mayWrite, readablePrefixes } from "../rights.ts";
 import { go } from "../route.ts";
 import type { Session } from "../session.ts";
-import { CopyDialog } from "./copy-dialog.tsx";
+import { CopyFolderDialog } from "./copy-dialog.tsx";
 import { Follow } from "./follow.tsx";
 import { folderOf, shownName } from "./names.ts";
 import { usePages } from "./pages.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { reservedPrefix } from "./reserved.ts";
 import { KeyList } from "./selection.tsx";
-import { copyFolder, countFolder, deleteFolder, listFolder, listMore, type Page } from "./store.ts";
+import { countFolder, deleteFolder, listFolder, listMore, type Page } from "./store.ts";
 
 export type Link = (to: {
   prefix?: string;
@@ -189,23 +189,16 @@ function Contents(options: ContentsOptions): VNode {
         />
       )}
       {(dialog === "copy" || dialog === "rename") && (
-        <CopyDialog
-          what="all of these keys"
+        <CopyFolderDialog
+          session={session}
           from={prefix}
-          label="New prefix"
           moves={dialog === "rename"}
-          copy={(to, report) => copyFolder(session, prefix, to, dialog === "rename", report)}
           close={() => setDialog(null)}
           done={(to) => {
             changed();
             go(link({ prefix: to }));
           }}
-        >
-          <p>
-            All keys that begin with <code>{shownName(prefix)}</code>, with their types, metadata and TTLs, up to 250 at
-            a time. It stops at a name that is taken.
-          </p>
-        </CopyDialog>
+        />
       )}
     </>
   );

@@ -176,7 +176,13 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
         />
       )}
       {chosen !== null && (
-        <RestoreDialog state={state} backup={chosen} restore={restore} close={() => setChosen(null)} />
+        <RestoreDialog
+          state={state}
+          backup={chosen}
+          read={() => admin.getObject(state.class, object)}
+          restore={restore}
+          close={() => setChosen(null)}
+        />
       )}
     </section>
   );
@@ -188,20 +194,29 @@ type PendingEffects = { readonly count: number; readonly effects: { readonly id:
 interface DialogOptions {
   readonly state: ObjectState;
   readonly backup: ObjectBackup;
+  readonly read: () => Promise<ObjectState>;
   readonly restore: (backup: ObjectBackup, effects: EffectChoice) => Promise<void>;
   readonly close: () => void;
 }
 
 /** Only the refusal of a first attempt shows that a backup has pending effects. */
-function RestoreDialog({ state, backup, restore, close }: DialogOptions): VNode {
+function RestoreDialog({ state, backup, read, restore, close }: DialogOptions): VNode {
   const [pending, setPending] = useState<PendingEffects>();
   const [choice, setChoice] = useState<EffectChoice>();
-  const perform = (): Promise<void> =>
-    restore(backup, choice).catch((error: unknown) => {
+  const [seen] = useState(state);
+  const isChecked = useRef(false);
+  const perform = async (): Promise<void> => {
+    // Only the first attempt checks, because it adds a backup itself.
+    const change = isChecked.current ? undefined : changeSince(seen, await read());
+    isChecked.current = true;
+    if (change !== undefined)
+      throw new Error(`${change} Cancel and choose Refresh, or press “Replace its data” again.`);
+    await restore(backup, choice).catch((error: unknown) => {
       if (!(error instanceof RaftError) || error.code !== "effects_pending") throw error;
       setPending(error.facts as PendingEffects);
       throw new Error("Nothing has changed yet. Choose whether to send the pending effects.");
     });
+  };
   return (
     <Dialog
       title={`Restore ${labelOf(state)}?`}
@@ -238,6 +253,15 @@ function RestoreDialog({ state, backup, restore, close }: DialogOptions): VNode 
       )}
     </Dialog>
   );
+}
+
+/** Ordinary writes are not reported: the dialog says that it replaces them, and that it backs them up. */
+function changeSince(seen: ObjectState, present: ObjectState): string | undefined {
+  if (present.state !== seen.state) return `The object's state has changed to “${stateWords[present.state]}”.`;
+  const other = present.backups.find(
+    ({ id, reason }) => reason === "before_restore" && !seen.backups.some((one) => one.id === id),
+  );
+  return other && `Another restore has changed this object at ${formatTime(other.time)}.`;
 }
 
 const originOf = (backup: ObjectBackup): string => (backup.other_deployment ? ", from another deployment" : "");

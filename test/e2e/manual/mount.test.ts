@@ -120,6 +120,8 @@ test.skipIf(executablePath === "")("the console works below the path", async () 
 
   await page.goto(`${cluster.url}/store/#/backups`);
   await page.getByRole("button", { name: "Restore…" }).first().click();
+  // The last choice is for a typed time.
+  await page.getByRole("radio").nth(-2).check();
   await page.getByRole("button", { name: "Restore", exact: true }).click();
   await page.waitForURL(/group=default-restored/);
   await page.getByRole("link", { name: "coffee" }).waitFor();
