@@ -1,14 +1,9 @@
 /** Tests how the console checks, colours, edits and compares JSON. */
 
 import { expect, test } from "vitest";
-import {
-  findJsonSyntaxError,
-  partsOfJson,
-  textsToCompare,
-  textToEdit,
-  textToStore,
-} from "../../src/console/data/json.ts";
-import { diffLines, foldLines, indentJson } from "../../src/console/data/values.ts";
+import { diffLines, foldLines } from "../../src/console/data/diff.ts";
+import { findJsonSyntaxError, partsOfJson, textsToCompare } from "../../src/console/data/json.ts";
+import { indentJson } from "../../src/console/data/values.ts";
 
 test.each(['{\n"a": 1,\n}', '{"a" 1}', "{}\n{}", ""])("the mistake in %j has the parser's message", (text) => {
   expect(() => JSON.parse(text) as unknown).toThrow(new SyntaxError(findJsonSyntaxError(text) ?? "none"));
@@ -27,24 +22,6 @@ test("colours tell names from values, and lose no character of an unfinished tex
         .map((part) => part.text)
         .join(""),
     ).toBe(text);
-  }
-});
-
-test("JSON of one line is edited in several, and stored in one with its digits", () => {
-  const stored = '{"id": 9007199254740993, "price": 1.10, "name": "a  b"}\n';
-  const shown = textToEdit(stored);
-  expect(shown.split("\n")).toHaveLength(5);
-  expect(textToStore(shown, stored)).toBe(stored);
-  expect(textToStore(shown.replace("1.10", "1.20"), stored)).toBe(
-    '{"id":9007199254740993,"price":1.20,"name":"a  b"}\n',
-  );
-  expect(textToStore("{ 1 2", stored)).toBe("{ 1 2");
-});
-
-test("other values keep their layout", () => {
-  for (const stored of ['{\n\t"a": 1}', "plain text"]) {
-    expect(textToEdit(stored)).toBe(stored);
-    expect(textToStore('{ "a": 2 }', stored)).toBe('{ "a": 2 }');
   }
 });
 

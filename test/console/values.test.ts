@@ -1,18 +1,11 @@
 /** Tests how the console shows values and names. */
 
 import { describe, expect, test } from "vitest";
+import { diffLines } from "../../src/console/data/diff.ts";
 import { bytesOfName, foldersOf, nameOf, shownName } from "../../src/console/data/names.ts";
-import { blobOf, diffLines, hexDump, indentJson, kindOf, withLineEnds } from "../../src/console/data/values.ts";
+import { blobOf, hexDump, indentJson, kindOf } from "../../src/console/data/values.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-
-test("an edited text keeps the line ends that a page does not show", () => {
-  expect(withLineEnds("a\nb\nnew\nc", "a\r\nb\r\nc")).toBe("a\r\nb\r\nnew\r\nc");
-  expect(withLineEnds("a\nB\nc\n", "a\nb\r\nc\r\n")).toBe("a\nB\nc\r\n");
-  expect(withLineEnds("a\nb\n", "a\rb\r")).toBe("a\rb\r");
-  expect(withLineEnds("", "a\r\nb")).toBe("");
-  expect(withLineEnds("a\n\n", "a\n")).toBe("a\n\n");
-});
 
 describe("a name", () => {
   test.each([

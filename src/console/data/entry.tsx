@@ -2,26 +2,30 @@
  * Shows one key with its actions.
  *
  * This panel of the console's data view opens beside the list of keys. It shows the value, which it keeps up to date
- * with a watch, and opens the editor, the history and the dialogs that change the key. At an earlier revision, or for a
- * token that may only read, it offers no changes.
+ * with a watch, and opens the editor, the history and the dialogs that change the key. At an earlier revision it only
+ * offers to put the key back.
  */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { RaftError } from "../../client/index.ts";
+import { formatBytes } from "../../support/format.ts";
+import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";
+import { go, linkTo } from "../route.ts";
 import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
-import { Editor, hasDraft } from "./editor.tsx";
+import { Editor } from "./editor.tsx";
 import { Follow } from "./follow.tsx";
 import { History } from "./history.tsx";
 import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
 import { PropertiesDialog } from "./properties-form.tsx";
-import { copyItem, deleteItem, hasPath, type Item, overSeen, readItem, saveItem } from "./store.ts";
+import { RevertDialog } from "./revert.tsx";
+import { copyItem, hasPath } from "./store.ts";
 import { blobOf, textIn } from "./values.ts";
+import { deleteOver, overSeen, readVersion, type Version, writeOver } from "./version.ts";
 
 interface Options {
   readonly session: Session;
@@ -34,30 +38,38 @@ interface Options {
   readonly show: (name: string) => void;
 }
 
-type Mode = "view" | "edit" | "history" | "copy" | "rename" | "replace" | "properties" | "delete";
+/** The watch goes on updating the key behind a dialog. So an action keeps the version at which it began. */
+interface Action {
+  readonly kind: "edit" | "copy" | "rename" | "replace" | "properties" | "delete";
+  readonly seen: Version;
+}
 
 export function EntryPanel({ session, name, revision, changed, close, show }: Options): VNode | null {
-  const [mode, setMode] = useState<Mode>(revision === 0 && hasDraft(session, name) ? "edit" : "view");
-  const entry = useLoaded(() => readItem(session, name, revision), "item");
+  const isStale = session.reads.consistency === "stale";
+  const entry = useLoaded(() => readVersion(session, name, revision), String(isStale));
   const { value: item, error, reload } = entry;
-  const isCurrent = revision === 0 && session.reads.consistency !== "stale";
-  const isEditable = revision === 0 && mayWrite(session.rights);
-  const isMissing = error instanceof RaftError && error.code === "key_not_found";
+  const [action, setAction] = useState<Action | null>(null);
+  const [hasHistory, setHasHistory] = useState(false);
+  const [compared, setCompared] = useState<number | null>(null);
+  const isEditing = action?.kind === "edit";
   const actions = useRef<HTMLDivElement>(null);
   const wasEditing = useRef(false);
   useEffect(() => {
     if (wasEditing.current) actions.current?.querySelector("button")?.focus();
-    wasEditing.current = mode === "edit";
-  }, [mode]);
-  const done = (): void => {
-    setMode("view");
-    changed();
-    reload();
-  };
+    wasEditing.current = isEditing;
+  }, [isEditing]);
   const dismiss = (): void => {
-    setMode("view");
+    setAction(null);
+    setCompared(null);
     reload();
   };
+  const done = (): void => {
+    changed();
+    dismiss();
+  };
+  const shown = isEditing ? undefined : (item ?? undefined);
+  const editable = revision === 0 && mayWrite(session.rights) ? shown : undefined;
+  const begin = (kind: Action["kind"]) => (): void => editable && setAction({ kind, seen: editable });
   return (
     <section class="entry" aria-label={`Key ${shownName(name)}`}>
       <div class="heading">
@@ -68,78 +80,93 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
           Close
         </Button>
       </div>
-      {isMissing ? (
-        <p class="empty">There is no such key{revision > 0 && " at this revision"}. Its history may still be there.</p>
-      ) : (
+      {item === undefined || revision > 0 ? (
         <Problem error={error} retry={reload} />
-      )}
-      {item === undefined && error === undefined && <Waiting rows={5} />}
-      {item !== undefined && mode === "edit" ? (
-        <Editor session={session} item={item} done={done} cancel={() => setMode("view")} />
+      ) : isStale ? (
+        <Freshness of={entry} name="this key" />
       ) : (
-        item !== undefined && <Value item={item} />
+        <Follow session={session} kind="key" name={name} seen={item?.storeRevision} of={entry} changed={reload} />
       )}
-      {(mode !== "edit" || item === undefined) && (
+      {isEditing && (
+        <Editor session={session} first={action.seen} present={item} reload={reload} done={done} close={dismiss} />
+      )}
+      {!isEditing && item === undefined && error === undefined && <Waiting rows={5} />}
+      {!isEditing && item === null && (
+        <p class="empty">There is no such key{revision > 0 && " at this revision"}. Its history may still be there.</p>
+      )}
+      {shown !== undefined && <Value item={shown} />}
+      {!isEditing && (
         <div ref={actions} class="actions start">
-          {isEditable && item !== undefined && textIn(item.value ?? new Uint8Array(0)) !== undefined && (
-            <Button kind="main" onClick={() => setMode("edit")}>
+          {editable !== undefined && textIn(editable.value) !== undefined && (
+            <Button kind="main" onClick={begin("edit")}>
               Edit
             </Button>
           )}
-          {hasPath(name) && (
-            <Button onClick={() => setMode(mode === "history" ? "view" : "history")}>
-              {mode === "history" ? "Hide history" : "History"}
+          {revision > 0 && shown !== undefined && hasPath(name) && mayWrite(session.rights) && (
+            <Button kind="main" onClick={() => setCompared(revision)}>
+              Put this key back…
             </Button>
           )}
-          {item !== undefined && <Button onClick={() => download(item)}>Download</Button>}
-          {isEditable && item !== undefined && <Button onClick={() => setMode("replace")}>Upload…</Button>}
+          {hasPath(name) && (
+            <Button onClick={() => setHasHistory(!hasHistory)}>{hasHistory ? "Hide history" : "History"}</Button>
+          )}
+          {shown !== undefined && <Button onClick={() => download(shown)}>Download</Button>}
+          {editable !== undefined && <Button onClick={begin("replace")}>Upload…</Button>}
         </div>
       )}
-      {mode === "history" && (
+      {hasHistory && !isEditing && (
         <History
           session={session}
           name={name}
-          present={isMissing ? null : (item ?? null)}
-          reverted={done}
-          reload={reload}
+          current={revision === 0 ? item?.modRevision : undefined}
+          compare={setCompared}
         />
       )}
-      {item !== undefined && mode !== "edit" && <Facts session={session} item={item} isCurrent={isCurrent} />}
-      {isEditable && item !== undefined && mode !== "edit" && (
+      {shown !== undefined && <Facts item={shown} />}
+      {editable !== undefined && (
         <div class="actions start">
-          <Button onClick={() => setMode("properties")}>Properties…</Button>
-          <Button onClick={() => setMode("copy")}>Copy…</Button>
-          <Button onClick={() => setMode("rename")}>Rename…</Button>
-          <Button kind="risky" onClick={() => setMode("delete")}>
+          <Button onClick={begin("properties")}>Properties…</Button>
+          <Button onClick={begin("copy")}>Copy…</Button>
+          <Button onClick={begin("rename")}>Rename…</Button>
+          <Button kind="risky" onClick={begin("delete")}>
             Delete…
           </Button>
         </div>
       )}
-      {isCurrent && <Follow session={session} kind="key" name={name} changed={reload} />}
-      {item !== undefined && (mode === "copy" || mode === "rename") && (
+      {compared !== null && (
+        <RevertDialog
+          session={session}
+          name={name}
+          revision={compared}
+          close={dismiss}
+          done={() => {
+            done();
+            if (revision > 0) go(linkToPresent());
+          }}
+        />
+      )}
+      {(action?.kind === "copy" || action?.kind === "rename") && (
         <CopyDialog
           what="this key"
           from={name}
           label="New name"
-          moves={mode === "rename"}
-          copy={(to) => copyItem(session, name, to, mode === "rename")}
-          close={() => setMode("view")}
+          moves={action.kind === "rename"}
+          copy={(to) => copyItem(session, name, to, action.kind === "rename")}
+          close={dismiss}
           done={(to) => {
             changed();
             show(to);
           }}
         />
       )}
-      {item !== undefined && mode === "properties" && (
-        <PropertiesDialog session={session} item={item} done={done} close={dismiss} />
+      {action?.kind === "properties" && (
+        <PropertiesDialog session={session} seen={action.seen} done={done} close={dismiss} />
       )}
-      {item !== undefined && mode === "replace" && (
-        <ReplaceDialog session={session} item={item} done={done} close={dismiss} />
-      )}
-      {item !== undefined && mode === "delete" && (
+      {action?.kind === "replace" && <ReplaceDialog session={session} seen={action.seen} done={done} close={dismiss} />}
+      {action?.kind === "delete" && (
         <DeleteDialog
           session={session}
-          item={item}
+          seen={action.seen}
           done={() => {
             changed();
             close();
@@ -151,21 +178,22 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
   );
 }
 
+/** The address of this page without its revision. */
+function linkToPresent(): string {
+  const parameters = new URLSearchParams(location.hash.split("?")[1]);
+  return linkTo("data", { ...Object.fromEntries(parameters), revision: undefined });
+}
+
 interface DialogOptions {
   readonly session: Session;
-  /**
-   * The current version of the key, which the watch keeps updating behind the dialog. The user has seen only the
-   * version at which the dialog opened, so the write is conditional on that one.
-   */
-  readonly item: Item;
+  readonly seen: Version;
   readonly done: () => void;
   readonly close: () => void;
 }
 
-function DeleteDialog({ session, item, done, close }: DialogOptions): VNode | null {
-  const [seen] = useState(item);
+function DeleteDialog({ session, seen, done, close }: DialogOptions): VNode | null {
   const perform = async (): Promise<void> => {
-    await overSeen(deleteItem(session, seen.name, seen.modRevision));
+    await overSeen(deleteOver(session, seen));
     done();
   };
   return (
@@ -177,13 +205,15 @@ function DeleteDialog({ session, item, done, close }: DialogOptions): VNode | nu
   );
 }
 
-function ReplaceDialog({ session, item, done, close }: DialogOptions): VNode | null {
-  const [seen] = useState(item);
+function ReplaceDialog({ session, seen, done, close }: DialogOptions): VNode | null {
   const [file, setFile] = useState<File | null>(null);
+  const [keepsType, setKeepsType] = useState(false);
+  const otherType = file === null || ["", seen.contentType].includes(file.type) ? null : file.type;
   const perform = async (): Promise<void> => {
     if (file === null) throw new Error("Choose a file.");
-    const type = file.type === "" ? seen.contentType : file.type;
-    await overSeen(saveItem(session, seen.name, new Uint8Array(await file.arrayBuffer()), type, seen));
+    const contentType = keepsType || otherType === null ? seen.contentType : otherType;
+    const value = new Uint8Array(await file.arrayBuffer());
+    await overSeen(writeOver(session, seen.name, { ...seen, value, contentType }, seen));
     done();
   };
   return (
@@ -192,13 +222,26 @@ function ReplaceDialog({ session, item, done, close }: DialogOptions): VNode | n
         <span>File</span>
         <input type="file" onChange={(event) => setFile(event.currentTarget.files?.[0] ?? null)} />
       </label>
+      {file !== null && (
+        <p>
+          The file's {formatBytes(file.size)} replace the value's {formatBytes(seen.valueBytes)}.{" "}
+          {otherType !== null && !keepsType && `The type changes from ${seen.contentType} to ${otherType}. `}
+          The TTL and the metadata stay.
+        </p>
+      )}
+      {otherType !== null && (
+        <label class="check">
+          <input type="checkbox" checked={keepsType} onChange={(event) => setKeepsType(event.currentTarget.checked)} />{" "}
+          Keep the type {seen.contentType}
+        </label>
+      )}
     </Dialog>
   );
 }
 
 /** Saves the value from memory, because a link to the API could not send the token. */
-function download({ name, value, contentType }: Item): void {
-  const address = URL.createObjectURL(blobOf(value ?? new Uint8Array(0), contentType));
+function download({ name, value, contentType }: Version): void {
+  const address = URL.createObjectURL(blobOf(value, contentType));
   const link = document.createElement("a");
   link.href = address;
   link.download =

@@ -69,16 +69,11 @@ export function Folder(options: FolderOptions): VNode | null {
 function Keys(options: FolderOptions): VNode | null {
   const { session, prefix, revision, reverse, changes } = options;
   const listing = { prefix, revision, reverse };
-  const {
-    value: page,
-    error,
-    isLoading,
-    reload,
-    showMore,
-  } = usePages(
+  const pages = usePages(
     () => listFolder(session, listing),
     (before) => (before.cursor === null ? null : listMore(session, listing, before)),
   );
+  const { value: page, error, isLoading, reload, showMore } = pages;
   // A change only marks the list as outdated, and it is reloaded once the current load has ended. A reload at once
   // would discard that load, so a busy folder would never be shown again.
   const [isOutdated, setOutdated] = useState(false);
@@ -93,18 +88,20 @@ function Keys(options: FolderOptions): VNode | null {
   if (page === undefined) return error === undefined ? <Waiting rows={8} /> : <Problem error={error} retry={reload} />;
   return (
     <>
-      {revision === 0 && session.reads.consistency !== "stale" && (
+      {revision === 0 && session.reads.consistency !== "stale" ? (
         <Follow
           key={changes}
           session={session}
           kind="folder"
           name={prefix}
           seen={page.revision}
+          of={pages}
           changed={() => setOutdated(true)}
         />
+      ) : (
+        <Problem error={error} retry={reload} />
       )}
       <Contents {...options} page={page} dialog={dialog} setDialog={setDialog} />
-      <Problem error={error} retry={reload} />
       {page.cursor !== null && <Button onClick={showMore}>Show more</Button>}
     </>
   );

@@ -1,8 +1,9 @@
-/** Watches a key or a folder while it is on screen. */
+/** Watches a key or a folder while it is on screen, and says when it has stopped. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Button } from "../parts.tsx";
+import { Freshness } from "../freshness.tsx";
+import type { Loaded } from "../loading.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName } from "./names.ts";
 
@@ -10,58 +11,88 @@ import { bytesOfName } from "./names.ts";
 const idleMs = 60_000;
 /** A busy folder changes more often than a list can be read. */
 const pauseMs = 500;
+/** The client reconnects without a word, so only missing progress messages reveal that the server is gone. */
+const progressMs = 5000;
+const silenceMs = 3 * progressMs;
 
 interface Options {
   readonly session: Session;
   readonly kind: "key" | "folder";
   readonly name: string;
-  /** The revision that the page shows, so that no change is missed while the watch opens. */
-  readonly seen?: number;
+  /** The revision that the page shows. Without it, `changed` is called once the watch is open, so no change is missed. */
+  readonly seen?: number | undefined;
+  /** The reading that the watch keeps up to date. */
+  readonly of: Loaded<unknown>;
   readonly changed: () => void;
 }
 
-/** Calls `changed` after changes, until nothing has happened for a minute. Then it offers to continue. */
-export function Follow({ session, kind, name, seen, changed }: Options): VNode | null {
-  const [isOn, setOn] = useState(true);
+type State = "following" | "silent" | "stopped";
+
+/** Calls `changed` after changes, until nothing has happened for a minute. */
+function useWatch({ session, kind, name, seen, changed }: Options): { state: State; resume: () => void } {
+  const [state, setState] = useState<State>("following");
+  const [resumptions, setResumptions] = useState(0);
   const latest = useRef(changed);
   latest.current = changed;
   useEffect(() => {
-    if (!isOn) return undefined;
     const end = new AbortController();
-    let idle = setTimeout(() => setOn(false), idleMs);
-    let pause: ReturnType<typeof setTimeout> | undefined;
+    const timers = new Map<string, ReturnType<typeof setTimeout>>();
+    const restart = (timer: string, ms: number, run: () => void): void => {
+      clearTimeout(timers.get(timer));
+      timers.set(timer, setTimeout(run, ms));
+    };
+    const close = (): void => {
+      for (const timer of timers.values()) clearTimeout(timer);
+      end.abort();
+    };
+    const stop = (): void => {
+      if (!end.signal.aborted) setState("stopped");
+      close();
+    };
+    const hear = (): void => {
+      setState("following");
+      restart("silence", silenceMs, () => setState("silent"));
+    };
     const report = (): void => {
-      pause = undefined;
+      timers.delete("pause");
       latest.current();
     };
     const follow = async (): Promise<void> => {
       const bytes = bytesOfName(name);
       const span = kind === "key" ? { key: bytes } : name === "" ? { all: true as const } : { prefix: bytes };
-      const from = seen === undefined ? {} : { from: seen + 1 };
-      for await (const { type } of session.client.watch({ ...span, ...from, signal: end.signal })) {
+      // After a stop, the revision on the page may have been compacted.
+      const from = seen === undefined || resumptions > 0 ? undefined : { from: seen + 1 };
+      const watch = await session.client.watch({ ...span, ...from, progressMs, signal: end.signal });
+      if (from === undefined) report();
+      for await (const { type } of watch) {
+        hear();
         if (type !== "changes") continue;
-        clearTimeout(idle);
-        idle = setTimeout(() => setOn(false), idleMs);
-        pause ??= setTimeout(report, kind === "key" ? 0 : pauseMs);
+        restart("idle", idleMs, stop);
+        if (!timers.has("pause")) restart("pause", kind === "key" ? 0 : pauseMs, report);
       }
     };
-    // Without a watch the page shows what it has read, and says so.
-    void follow()
-      .catch(() => undefined)
-      .then(() => end.signal.aborted || setOn(false));
-    return () => {
-      clearTimeout(idle);
-      clearTimeout(pause);
-      end.abort();
-    };
-  }, [session, kind, name, isOn]);
+    hear();
+    restart("idle", idleMs, stop);
+    void follow().then(stop, stop);
+    return close;
+  }, [session, kind, name, resumptions]);
   const resume = (): void => {
-    setOn(true);
-    changed();
+    setResumptions((before) => before + 1);
+    latest.current();
   };
-  return isOn ? null : (
-    <p class="muted">
-      This page does not follow the {kind} any more. <Button onClick={resume}>Follow it</Button>
-    </p>
-  );
+  // A user who comes back to this tab expects the present.
+  useEffect(() => {
+    if (state !== "stopped") return undefined;
+    addEventListener("focus", resume);
+    return () => removeEventListener("focus", resume);
+  }, [state]);
+  return { state, resume };
+}
+
+export function Follow(options: Options): VNode | null {
+  const { kind, of: loaded } = options;
+  const { state, resume } = useWatch(options);
+  const why = state === "silent" ? "The server does not respond." : `This page does not follow the ${kind} any more.`;
+  if (state === "following" && loaded.error === undefined) return null;
+  return <Freshness of={{ ...loaded, reload: resume }} why={why} name={`this ${kind}`} />;
 }

@@ -2,13 +2,12 @@
 
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Lease } from "../../client/index.ts";
 import { formatBytes, formatDuration, formatTime, plural } from "../../support/format.ts";
-import { useLoaded } from "../loading.ts";
-import type { Session } from "../session.ts";
 import { ColouredJson } from "./code.tsx";
+import { shownMetadata } from "./properties.ts";
 import type { Item } from "./store.ts";
 import { blobOf, hexDump, indentJson, kindOf, textIn } from "./values.ts";
+import { describeTtl, type Version } from "./version.ts";
 
 export function Value({ item }: { readonly item: Item }): VNode | null {
   const value = item.value ?? new Uint8Array(0);
@@ -39,30 +38,18 @@ function Picture({ value, type }: { readonly value: Uint8Array; readonly type: s
   return <img class="picture" src={address} alt="The value as a picture" onError={() => setBroken(true)} />;
 }
 
-interface FactsOptions {
-  readonly session: Session;
-  readonly item: Item;
-  /** Whether the lease can be read: only in the present, and from a leader. */
-  readonly isCurrent: boolean;
-}
-
-export function Facts({ session, item, isCurrent }: FactsOptions): VNode | null {
-  const { updatedAt, updatedBy, metadata, lease } = item;
-  const { value: terms } = useLoaded(async () => {
-    if (lease === null || !isCurrent) return undefined;
-    // The keys of the lease are not needed, and can be many.
-    return (await (await session.admin.request(`leases/${lease}`)).json()) as Omit<Lease, "keys">;
-  }, `${lease} ${item.modRevision}`);
+export function Facts({ item }: { readonly item: Version }): VNode | null {
+  const { updatedAt, updatedBy, metadataText, lease, ttl } = item;
   // The node computes the remaining time from the latest cluster time that it knows, which can lag. So it is an upper
   // bound.
-  const left = terms && `at most ${formatDuration(terms.remaining_ms)} left of ${formatDuration(terms.granted_ttl_ms)}`;
+  const left = ttl?.leftMs === undefined ? "" : `at most ${formatDuration(ttl.leftMs)} left of `;
   const facts: readonly (readonly [string, string | null])[] = [
     ["Changed", updatedAt === null ? null : formatTime(updatedAt) + (updatedBy === null ? "" : ` by ${updatedBy}`)],
     ["Type", item.contentType],
     ["Size", formatBytes(item.valueBytes)],
     ["Revision", `${item.modRevision}, created at ${item.createRevision}, ${plural(item.version, "version")}`],
-    ["TTL", lease === null ? "none" : (left ?? "set")],
-    ["Metadata", metadata === null ? null : JSON.stringify(metadata)],
+    ["TTL", left + describeTtl(item)],
+    ["Metadata", metadataText === null ? null : shownMetadata(metadataText)],
     ["Lease", lease],
   ];
   return (

@@ -4,8 +4,8 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { propertiesIn, type TypedProperties } from "./properties.ts";
-import { type Item, overSeen, saveWithProperties } from "./store.ts";
+import { propertiesIn, shownMetadata, type TypedProperties } from "./properties.ts";
+import { overSeen, saveOver, type Version } from "./version.ts";
 
 interface FieldsOptions {
   readonly typed: TypedProperties;
@@ -52,40 +52,28 @@ export function PropertyFields({ typed, change, typeHint, hasLease = false }: Fi
   );
 }
 
-/** The integers of a JSON text that are too large for the browser to have read them exactly. */
-function roundedIn(json: string): readonly string[] {
-  const tokens = json.match(/"(?:[^"\\]|\\.)*"|\d[\d.e+-]*/g) ?? [];
-  return tokens.filter((token) => Number(token) > Number.MAX_SAFE_INTEGER);
-}
-
 interface DialogOptions {
   readonly session: Session;
-  readonly item: Item;
+  readonly seen: Version;
   readonly done: () => void;
   readonly close: () => void;
 }
 
-export function PropertiesDialog({ session, item, done, close }: DialogOptions): VNode {
-  const [seen] = useState(item);
-  const metadata = seen.metadata === null ? "" : JSON.stringify(seen.metadata);
+export function PropertiesDialog({ session, seen, done, close }: DialogOptions): VNode {
   const hasLease = seen.lease !== null;
-  const [typed, setTyped] = useState<TypedProperties>({
+  const stored: TypedProperties = {
     contentType: seen.contentType,
     lifetime: hasLease ? null : "",
-    metadata,
-  });
+    metadata: shownMetadata(seen.metadataText),
+  };
+  const [typed, setTyped] = useState(stored);
   const perform = async (): Promise<void> => {
-    const rounded =
-      typed.metadata === metadata ? undefined : roundedIn(metadata).find((one) => typed.metadata.includes(one));
-    if (rounded !== undefined) {
-      throw new Error(`The number ${rounded} may be rounded here. Change this metadata through the HTTP API.`);
-    }
-    const properties = propertiesIn(typed, metadata);
-    await overSeen(saveWithProperties(session, seen.name, seen.value ?? "", properties, seen));
+    await overSeen(saveOver(session, seen.name, seen.value, propertiesIn(typed, stored.metadata), seen));
     done();
   };
+  const isUnsaved = JSON.stringify(typed) !== JSON.stringify(stored);
   return (
-    <Dialog title="Properties of this key" action="Save" perform={perform} close={close}>
+    <Dialog title="Properties of this key" action="Save" perform={perform} isUnsaved={isUnsaved} close={close}>
       <PropertyFields typed={typed} change={setTyped} hasLease={hasLease} />
     </Dialog>
   );

@@ -21,15 +21,15 @@ export interface Properties {
 /**
  * Throws an `Error` for invalid text.
  *
- * @param shownMetadata the text of the field before the user typed
+ * @param untouched the text of the field before the user typed
  */
-export function propertiesIn(typed: TypedProperties, shownMetadata?: string): Properties {
+export function propertiesIn(typed: TypedProperties, untouched?: string): Properties {
   const contentType = typed.contentType.trim();
   if (!/^[ -~]+$/.test(contentType)) throw new Error("Enter a type such as text/plain or application/json.");
   return {
     contentType,
     lifetime: typed.lifetime === null ? "keep" : lifetimeIn(typed.lifetime.trim()),
-    ...(typed.metadata !== shownMetadata && { metadata: metadataIn(typed.metadata.trim()) }),
+    ...(typed.metadata !== untouched && { metadata: metadataIn(typed.metadata.trim()) }),
   };
 }
 
@@ -41,8 +41,16 @@ function lifetimeIn(text: string): Properties["lifetime"] {
   throw new Error(`“${text}” is not a valid TTL. Enter a whole number with a unit, such as 90s, 10m, 12h or 30d.`);
 }
 
+/** Shows the characters that `metadataIn` escapes, and changes nothing else. */
+export function shownMetadata(header: string | null): string {
+  return (header ?? "").replaceAll(/\\(?:u([\da-f]{4})|.)/g, (escape, digits: string | undefined) => {
+    const unit = Number.parseInt(digits ?? "0", 16);
+    return unit > 0xa0 ? String.fromCharCode(unit) : escape;
+  });
+}
+
 /** A header is one line of ASCII. */
-function metadataIn(text: string): string {
+export function metadataIn(text: string): string {
   if (text === "") return "null";
   const syntaxError = findJsonSyntaxError(text);
   if (syntaxError !== null) throw new Error(`The metadata is not valid JSON: ${syntaxError}.`);

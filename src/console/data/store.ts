@@ -3,9 +3,7 @@
  *
  * The components of the console's data view use these functions to list, read and change keys. A key can be any bytes,
  * so they pass it as a `name`, its text form for addresses (`names.ts`). A folder is a prefix, usually one that ends
- * with `/`. Saving, deleting or reverting a key takes the version that the user has seen, and fails if the key has
- * changed since. Where the client would round the numbers in a key's metadata, the functions call the HTTP API
- * directly.
+ * with `/`. Writes of a single key are in `version.ts`.
  */
 
 import { percent } from "../../client/base/bytes.ts";
@@ -13,7 +11,6 @@ import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
 import { entryOf, type JsonObject } from "../../client/base/json.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
-import type { Properties } from "./properties.ts";
 import { reservedPrefix } from "./reserved.ts";
 
 /** A stored key as the page uses it. */
@@ -34,7 +31,6 @@ export interface Page {
   readonly revision: number;
 }
 
-const encoder = new TextEncoder();
 const pageItems = 200;
 
 export interface Listing {
@@ -86,19 +82,23 @@ async function listPage(
   return { folders: page.commonPrefixBytes.map(nameOf), items, cursor: page.cursor, revision: page.revision };
 }
 
+export interface ReadItem extends Item {
+  /** The store's revision at the read. */
+  readonly storeRevision: number;
+}
+
 /** The client's `get` returns neither the author nor the exact digits of the metadata. */
-export async function readItem(session: Session, name: string, revision = 0, firstBytes?: number): Promise<Item> {
+export async function readItem(session: Session, name: string, revision = 0, firstBytes?: number): Promise<ReadItem> {
   const cut = firstBytes === undefined ? "" : `&first_bytes=${firstBytes}`;
   const at =
     (revision === 0 ? "" : `&revision=${revision}`) +
     (session.reads.consistency === "stale" ? "&consistency=stale" : "");
   const key = percent(bytesOfName(name));
-  const json = hasPath(name)
-    ? await readExactly<JsonObject>(session, `${pathOf(name)}?format=json${at}${cut}`)
-    : (await readExactly<{ items: JsonObject[] }>(session, `kv?start=${key}&end=${key}%00&metadata=true${at}`))
-        .items[0];
+  const path = hasPath(name) ? `${pathOf(name)}?format=json${cut}` : `kv?start=${key}&end=${key}%00&metadata=true`;
+  const body = await readExactly<JsonObject & { revision: number; items?: JsonObject[] }>(session, path + at);
+  const json = body.items === undefined ? body : body.items[0];
   if (json === undefined) throw new RaftError("key_not_found", "There is no such key.");
-  return itemOf(entryOf(json), json["updated_by"] as string | undefined);
+  return { ...itemOf(entryOf(json), json["updated_by"] as string | undefined), storeRevision: body.revision };
 }
 
 /**
@@ -143,7 +143,7 @@ async function readExactly<Value>(session: Session, path: string): Promise<Value
   return parseExactly(await (await session.admin.request(path)).text()) as Value;
 }
 
-function parseExactly(text: string): unknown {
+export function parseExactly(text: string): unknown {
   return parse(text, (_, value, of) => {
     const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
     return isRounded && of !== undefined ? (rawJSON?.(of.source) ?? value) : value;
@@ -182,58 +182,6 @@ export async function readTimeOf({ client }: Session, revision: number): Promise
   return null;
 }
 
-/** Stores a value if the key is as the user has seen it. Keeps its lease and its metadata. */
-export async function saveItem(
-  session: Session,
-  name: string,
-  value: Uint8Array | string,
-  contentType: string,
-  seen: Item | null,
-): Promise<void> {
-  await saveWithProperties(session, name, value, { contentType, lifetime: "keep" }, seen);
-}
-
-/** Stores a value if the key is as the user has seen it. */
-export async function saveWithProperties(
-  session: Session,
-  name: string,
-  value: Uint8Array | string,
-  { contentType, lifetime, metadata }: Properties,
-  seen: Item | null,
-): Promise<void> {
-  const ttlMs = typeof lifetime === "object" ? lifetime.ttlMs : undefined;
-  const keepLease = lifetime === "keep" && seen !== null && seen.lease !== null;
-  const parsed = metadata === undefined ? (seen?.metadata ?? null) : (parseExactly(metadata) as Item["metadata"]);
-  if (parsed === null || !hasPath(name)) {
-    await session.client.put(bytesOfName(name), value, {
-      contentType,
-      ...(seen === null ? { ifAbsent: true } : { ifRevision: seen.modRevision }),
-      ...(parsed !== null && { metadata: parsed }),
-      ...(ttlMs !== undefined && { ttlMs }),
-      ...(keepLease && { keepLease }),
-    });
-    return;
-  }
-  const headers = {
-    "content-type": contentType,
-    ...(seen === null ? { "if-none-match": "*" } : { "if-match": `"${seen.modRevision}"` }),
-    "x-raft-metadata": metadata ?? (await readMetadata(session, name)) ?? JSON.stringify(parsed),
-  };
-  const body = typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
-  const query = { keep_lease: keepLease, ttl: ttlMs === undefined ? undefined : `${ttlMs}ms` };
-  await session.admin.request(pathOf(name), { method: "PUT", query, headers, body });
-}
-
-/** Only the header has the metadata as it was stored: a parser changes spaces, and the digits of numbers. */
-async function readMetadata(session: Session, name: string): Promise<string | null> {
-  const stored = await session.admin.request(pathOf(name)).catch((error: unknown) => {
-    if (!(error instanceof RaftError && error.code === "key_not_found")) throw error;
-    throw new RaftError("precondition_failed", "There is no such key.");
-  });
-  await stored.body?.cancel();
-  return stored.headers.get("x-raft-metadata");
-}
-
 /** As many as one transaction can delete. */
 export const maxSelected = 128;
 
@@ -245,29 +193,6 @@ export async function deleteItems(session: Session, items: readonly Item[]): Pro
   });
   if (!succeeded) {
     throw new Error("One of these keys has changed in the meantime, so none was deleted. Reload the page.");
-  }
-}
-
-export async function deleteItem(session: Session, name: string, modRevision: number): Promise<void> {
-  await session.client.delete(bytesOfName(name), { ifRevision: modRevision });
-}
-
-/** Puts back a revision if the key is as the user has seen it. */
-export async function revertItem(session: Session, name: string, revision: number, seen: Item | null): Promise<void> {
-  await session.client.revert(
-    bytesOfName(name),
-    revision,
-    seen === null ? { ifAbsent: true } : { ifRevision: seen.modRevision },
-  );
-}
-
-/** Explains the failure of a write over the version that the user has seen. */
-export async function overSeen(write: Promise<void>): Promise<void> {
-  try {
-    await write;
-  } catch (error) {
-    if (!(error instanceof RaftError && error.code === "precondition_failed")) throw error;
-    throw new Error("This key has changed in the meantime. Cancel, and open it again.", { cause: error });
   }
 }
 
@@ -290,19 +215,6 @@ export async function copyFolder(
 ): Promise<void> {
   const onProgress = ({ keys }: CopyResult): void => report(keys);
   await session.client[moves ? "move" : "copy"]({ prefix: bytesOfName(from) }, bytesOfName(to), { onProgress });
-}
-
-/** @param replaces whether keys that exist now get their earlier values, too */
-export function putFolderBack(
-  session: Session,
-  name: string,
-  revision: number,
-  replaces: boolean,
-  report: (done: number) => void,
-): Promise<CopyResult> {
-  const prefix = bytesOfName(name);
-  const onProgress = ({ keys }: CopyResult): void => report(keys);
-  return session.client.copy({ prefix }, prefix, { revision, existing: replaces ? "replace" : "skip", onProgress });
 }
 
 export async function countFolder(session: Session, prefix: string, revision = 0): Promise<number> {
@@ -332,7 +244,7 @@ export function hasPath(name: string): boolean {
 }
 
 /** The path of a key below that of its group. Slashes are encoded, so that no client resolves them. */
-function pathOf(name: string): string {
+export function pathOf(name: string): string {
   return `kv/${percent(bytesOfName(name))}`;
 }
 

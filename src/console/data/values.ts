@@ -2,7 +2,7 @@
  * Classifies values, and formats them for the page.
  *
  * A stored value can be any bytes. The console's data view uses these functions to show it as JSON, text, a picture or
- * a hex dump, to preview it in one line, and to compare two versions line by line.
+ * a hex dump, and to preview it in one line.
  */
 
 import { encodeHex } from "../../bytes/hex.ts";
@@ -85,26 +85,6 @@ export function parses(text: string): boolean {
   }
 }
 
-const lineEnd = /\r\n|\r|\n/g;
-
-/**
- * Text fields normalize all line endings to `\n`. Unchanged lines get their endings back from `original`, and changed
- * lines get the ending of its first line.
- */
-export function withLineEnds(edited: string, original: string): string {
-  if (!original.includes("\r")) return edited;
-  const ends = original.match(lineEnd) ?? [];
-  const old = original.split(lineEnd);
-  const lines = edited.split(lineEnd);
-  const growth = lines.length - old.length;
-  const [before, behind] = commonEnds(old, lines);
-  const endOf = (line: number): string => {
-    const own = line < before ? ends[line] : line >= lines.length - behind ? ends[line - growth] : undefined;
-    return own ?? ends[0] ?? "\n";
-  };
-  return lines.map((line, at) => (at === lines.length - 1 ? line : line + endOf(at))).join("");
-}
-
 const token = /"(?:[^"\\]|\\.)*"|[[\]{}:,]|[^\s[\]{}:,"]+/g;
 
 /** Without a limit, the indented text would grow with the square of its depth. */
@@ -145,84 +125,4 @@ export function hexDump(bytes: Uint8Array): string {
   }
   if (bytes.length > shownBytes) lines.push("…");
   return lines.join("\n");
-}
-
-export interface DiffLine {
-  readonly sign: " " | "-" | "+";
-  readonly text: string;
-}
-
-const maxDiffCells = 4_000_000;
-
-/** The lines that differ. A long text with one change needs no search. */
-export function diffLines(before: string, after: string): DiffLine[] {
-  const [old, fresh] = [before.split("\n"), after.split("\n")];
-  const [head, tail] = commonEnds(old, fresh);
-  const same = (text: string): DiffLine => ({ sign: " ", text });
-  return [
-    ...old.slice(0, head).map(same),
-    ...diffMiddle(old.slice(head, old.length - tail), fresh.slice(head, fresh.length - tail)),
-    ...old.slice(old.length - tail).map(same),
-  ];
-}
-
-const contextLines = 3;
-
-/** Replaces each long run of unchanged lines by its length, so that the changes are in sight. */
-export function foldLines(lines: readonly DiffLine[]): (DiffLine | number)[] {
-  const folded: (DiffLine | number)[] = [];
-  for (const [at, line] of lines.entries()) {
-    const near = lines.slice(Math.max(0, at - contextLines), at + contextLines + 1);
-    const last = folded.at(-1);
-    if (lines.length <= 4 * contextLines || near.some(({ sign }) => sign !== " ")) folded.push(line);
-    else if (typeof last === "number") folded[folded.length - 1] = last + 1;
-    else folded.push(1);
-  }
-  return folded;
-}
-
-/** The numbers of equal lines at the beginning and at the end. */
-function commonEnds(old: readonly string[], fresh: readonly string[]): readonly [number, number] {
-  const shorter = Math.min(fresh.length, old.length);
-  let [head, tail] = [0, 0];
-  while (head < shorter && fresh[head] === old[head]) head += 1;
-  while (tail < shorter - head && fresh.at(-1 - tail) === old.at(-1 - tail)) tail += 1;
-  return [head, tail];
-}
-
-/** Compares by the longest common subsequence. */
-function diffMiddle(old: readonly string[], fresh: readonly string[]): DiffLine[] {
-  if (old.length * fresh.length > maxDiffCells) {
-    return [
-      ...old.map((text) => ({ sign: "-" as const, text })),
-      ...fresh.map((text) => ({ sign: "+" as const, text })),
-    ];
-  }
-  const width = fresh.length + 1;
-  const lengths = new Uint32Array((old.length + 1) * width);
-  const length = (row: number, column: number): number => lengths[row * width + column] ?? 0;
-  for (let row = old.length - 1; row >= 0; row -= 1) {
-    for (let column = fresh.length - 1; column >= 0; column -= 1) {
-      lengths[row * width + column] =
-        old[row] === fresh[column]
-          ? length(row + 1, column + 1) + 1
-          : Math.max(length(row + 1, column), length(row, column + 1));
-    }
-  }
-  const lines: DiffLine[] = [];
-  let [row, column] = [0, 0];
-  while (row < old.length || column < fresh.length) {
-    if (row < old.length && column < fresh.length && old[row] === fresh[column]) {
-      lines.push({ sign: " ", text: old[row] ?? "" });
-      row += 1;
-      column += 1;
-    } else if (column >= fresh.length || (row < old.length && length(row + 1, column) >= length(row, column + 1))) {
-      lines.push({ sign: "-", text: old[row] ?? "" });
-      row += 1;
-    } else {
-      lines.push({ sign: "+", text: fresh[column] ?? "" });
-      column += 1;
-    }
-  }
-  return lines;
 }

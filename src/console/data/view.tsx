@@ -126,7 +126,7 @@ export function DataView({ session: own, route }: { readonly session: Session; r
         </section>
         {name !== null && (
           <EntryPanel
-            key={`${session.group} ${name} ${revision} ${hasOutage}`}
+            key={`${session.group} ${name} ${revision}`}
             session={session}
             name={name}
             revision={revision}
