@@ -32,6 +32,7 @@ describe("the cluster report", () => {
     });
     expect(await response.json()).toEqual({
       group: "default",
+      kind: "store",
       leader: "n1",
       term: 1,
       commit_index: 2,

@@ -176,7 +176,7 @@ describe("commands with an unknown outcome", () => {
   test("are all ambiguous after a lost call", async () => {
     answer = faults.throwing;
     expect((await propose(["1", "2"])).value).toEqual(["unavailable ambiguous", "unavailable ambiguous"]);
-    expect(nodes.requests).toHaveLength(1);
+    expect(nodes.asked()).toHaveLength(1);
     answerWith(done);
     const serve = answer;
     answer = () => {

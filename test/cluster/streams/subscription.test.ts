@@ -287,7 +287,7 @@ describe("a stream does not start", () => {
   ] as const)("if a node refuses it with %s", async (refusal, code) => {
     answer = ({ node }) => group.refuse(node, refusal);
     expect(await failure(open())).toEqual({ code, elapsedMs: 0 });
-    expect(nodes.requests).toHaveLength(1);
+    expect(nodes.asked()).toHaveLength(1);
   });
 
   test("before there is a leader, within its timeout", async () => {
