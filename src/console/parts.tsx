@@ -85,6 +85,10 @@ export function Dialog(options: ConfirmOptions): VNode | null {
       if (opener instanceof HTMLElement) opener.focus();
     };
   }, []);
+  // A long dialog would hide its outcome below the fold.
+  useEffect(() => {
+    if (phase !== "idle") dialog.current?.scrollTo(0, dialog.current.scrollHeight);
+  }, [phase]);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (await work.run(async (given) => perform?.(given))) close();

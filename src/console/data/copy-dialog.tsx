@@ -8,7 +8,7 @@ import { Choice, Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
 import { copyFolder, findTaken, isInside, newPrefixOf, type TakenChoice } from "./copying.ts";
-import { shownName } from "./names.ts";
+import { bytesOfName, shownName } from "./names.ts";
 
 interface Options {
   readonly session: Session;
@@ -20,23 +20,17 @@ interface Options {
   readonly close: () => void;
 }
 
-type KeyOptions = Omit<Options, "session"> & {
-  readonly what: string;
-  readonly label: string;
-  readonly copy: (to: string) => Promise<void>;
-};
-
-export function CopyDialog({ what, from, label, moves, copy, done, close }: KeyOptions): VNode | null {
+export function CopyKeyDialog({ session, from, moves, done, close }: Options): VNode | null {
   const [to, setTo] = useState(from);
   const perform = async (): Promise<void> => {
     if (to === from) throw new Error("Choose another name.");
-    await copy(to);
+    await session.client[moves ? "move" : "copy"](bytesOfName(from), bytesOfName(to));
     done(to);
   };
   const action = moves ? "Rename" : "Copy";
   return (
-    <Dialog title={`${action} ${what}`} action={action} perform={perform} close={close}>
-      <Field label={label} value={to} onInput={setTo} required />
+    <Dialog title={`${action} this key`} action={action} perform={perform} close={close}>
+      <Field label="New name" value={to} onInput={setTo} required />
     </Dialog>
   );
 }

@@ -15,7 +15,7 @@ import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { mayWrite } from "../rights.ts";
 import { go, linkTo } from "../route.ts";
 import type { Session } from "../session.ts";
-import { CopyDialog } from "./copy-dialog.tsx";
+import { CopyKeyDialog } from "./copy-dialog.tsx";
 import { Editor } from "./editor.tsx";
 import { Follow } from "./follow.tsx";
 import { History } from "./history.tsx";
@@ -23,7 +23,7 @@ import { Facts, Value } from "./item.tsx";
 import { shownName } from "./names.ts";
 import { PropertiesDialog } from "./properties-form.tsx";
 import { RevertDialog } from "./revert.tsx";
-import { copyItem, hasPath } from "./store.ts";
+import { hasPath } from "./store.ts";
 import { blobOf, textIn } from "./values.ts";
 import { deleteOver, overSeen, readVersion, type Version, writeOver } from "./version.ts";
 
@@ -146,12 +146,10 @@ export function EntryPanel({ session, name, revision, changed, close, show }: Op
         />
       )}
       {(action?.kind === "copy" || action?.kind === "rename") && (
-        <CopyDialog
-          what="this key"
+        <CopyKeyDialog
+          session={session}
           from={name}
-          label="New name"
           moves={action.kind === "rename"}
-          copy={(to) => copyItem(session, name, to, action.kind === "rename")}
           close={dismiss}
           done={(to) => {
             changed();

@@ -7,7 +7,7 @@
  */
 
 import { percent } from "../../client/base/bytes.ts";
-import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
+import { type Entry, RaftError } from "../../client/index.ts";
 import { entryOf, type JsonObject } from "../../client/base/json.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
@@ -192,29 +192,10 @@ export async function deleteItems(session: Session, items: readonly Item[]): Pro
     success: items.map(({ keyBytes: key }) => ({ delete: { key } })),
   });
   if (!succeeded) {
-    throw new Error("One of these keys has changed in the meantime, so none was deleted. Reload the page.");
+    throw new Error(
+      "One of these keys has changed in the meantime, so none was deleted. Cancel, choose “Select none”, and select them again.",
+    );
   }
-}
-
-/** Copies or moves a key to a free name. */
-export async function copyItem(session: Session, from: string, to: string, moves: boolean): Promise<void> {
-  await session.client[moves ? "move" : "copy"](bytesOfName(from), bytesOfName(to));
-}
-
-/**
- * Copies or moves all keys that begin with `from`.
- *
- * @param report called with the number of keys so far
- */
-export async function copyFolder(
-  session: Session,
-  from: string,
-  to: string,
-  moves: boolean,
-  report: (done: number) => void,
-): Promise<void> {
-  const onProgress = ({ keys }: CopyResult): void => report(keys);
-  await session.client[moves ? "move" : "copy"]({ prefix: bytesOfName(from) }, bytesOfName(to), { onProgress });
 }
 
 export async function countFolder(session: Session, prefix: string, revision = 0): Promise<number> {

@@ -7,7 +7,7 @@ import { plural } from "../../support/format.ts";
 import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
 import { describeState, type Moment, type State } from "./states.ts";
-import { readTarget, type Target } from "./target.ts";
+import { countKeys, readTarget, type Target } from "./target.ts";
 
 export interface Request {
   readonly into: string;
@@ -17,7 +17,9 @@ export interface Request {
 }
 
 /** The server notices within a quarter of a second that the page has left, and then ends its current write. */
-const settleMs = 1000;
+const settleMs = 750;
+/** Other clients may keep the group changing. */
+const maxReadings = 4;
 
 /** `run` throws each warning once. The next call accepts it, or continues an interrupted restore. */
 export class Restoration {
@@ -47,8 +49,7 @@ export class Restoration {
     }
     report(`Writing to ${into} has begun.`);
     const result = await this.write(signal).catch(async (error: unknown) => {
-      if (signal.aborted) await pause(settleMs, undefined);
-      report(await this.progress());
+      report(await this.progress(signal.aborted || (error instanceof RaftError && error.ambiguous)));
       signal.throwIfAborted();
       throw error;
     });
@@ -125,13 +126,27 @@ export class Restoration {
     }
   }
 
-  private async progress(): Promise<string> {
+  /** @param isInterrupted whether the server may still be writing */
+  private async progress(isInterrupted: boolean): Promise<string> {
     const { into, only } = this.request;
-    const now = await readTarget(this.session, into, only).catch(() => undefined);
+    const reading = isInterrupted ? this.settled() : readTarget(this.session, into, only);
+    const now = await reading.catch(() => undefined);
     if (now === undefined) return `${into} may be partly restored.`;
-    if (now?.revision === this.before?.revision) return "No key has changed.";
-    const keys = `${plural(now?.keys ?? 0, "key")}${only === "" ? "" : " with this prefix"}`;
+    if (now === null || now.revision === this.before?.revision) return "No key has changed.";
+    const keys = `${plural(now.keys, "key")}${only === "" ? "" : " with this prefix"}`;
     return `${into} may be partly restored. It now has ${keys}, and had ${this.before?.keys ?? 0}.`;
+  }
+
+  /** Asks the group itself, because the directory may not list one whose first restore was interrupted. */
+  private async settled(): Promise<Target> {
+    const read = (): Promise<Target> => countKeys(this.session, this.request.into, this.request.only);
+    let last: Target | undefined;
+    for (let readings = 1; ; readings += 1) {
+      await pause(settleMs, undefined);
+      const now = await read();
+      if (now.revision === last?.revision || readings === maxReadings) return now;
+      last = now;
+    }
   }
 }
 

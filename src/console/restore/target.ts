@@ -40,13 +40,18 @@ export async function readTarget(session: Session, group: string, prefix: string
     throw new Error(`${group} was deleted. Enter another name, or first create it again with “New group” in Groups.`);
   }
   if (standing === "free" && group !== session.group) return null;
-  const { client } = new Session(session.token, group);
   try {
-    const get = { ...(prefix === "" ? { all: true as const } : { prefix }), countOnly: true };
-    const { revision, results } = await client.txn({ success: [{ get }] });
-    return { revision, keys: results[0]?.count ?? 0 };
+    return await countKeys(session, group, prefix);
   } catch (error) {
     if (hasCode(error, "group_not_found", "awaits_restore")) return null;
     throw error;
   }
+}
+
+/** Creates the group if it is missing. */
+export async function countKeys({ token }: Session, group: string, prefix: string): Promise<Target> {
+  const { client } = new Session(token, group);
+  const get = { ...(prefix === "" ? { all: true as const } : { prefix }), countOnly: true };
+  const { revision, results } = await client.txn({ success: [{ get }] });
+  return { revision, keys: results[0]?.count ?? 0 };
 }

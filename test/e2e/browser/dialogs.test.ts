@@ -150,6 +150,20 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     expect(await valuesOf("roll")).toEqual({ a: "saved" });
   });
 
+  test("a stopped restore counts the keys of a new group that the directory does not list yet", async () => {
+    await fill("half", { a: "1", b: "2" });
+    await adminOf("half").createBackup();
+    const page = await openRestore("half");
+    const error = { code: "not_found", message: "There is no such group.", ambiguous: false };
+    await page.route(/\/groups\/half-restored(\?|$)/, (route) => route.fulfill({ status: 404, json: { error } }));
+    const { held } = await hold(page, /\/restore\?(?!.*dry_run)/);
+    await click(page, "Restore");
+    await held;
+    await fill("half-restored", { a: "1" });
+    await click(page, "Cancel");
+    await says(page, "Stopped. half-restored may be partly restored. It now has 1 key, and had 0.");
+  });
+
   test("a second restore of one backup asks for the state, and does not take the damage", async () => {
     await fill("twice", { "x/1": "good", "y/1": "good" });
     const { revision } = await adminOf("twice").createBackup();
