@@ -217,7 +217,7 @@ test.for(["a skip", "a deploy"])(
       const entry = Number(/--group BOOK\/acme skip (\d+)/.exec(JSON.stringify(stopped))?.[1]);
       const { status, text } = await books.post(`${clusterPath}/skip`, { entry });
       // A leader that has applied the entry keeps it from being skipped.
-      expect([status, text]).toEqual(remedy === "a skip" ? [200, text] : [409, expect.stringContaining("applied")]);
+      expect(`${status} ${text}`).toMatch(remedy === "a skip" ? /^200 / : /^409 .*applied/s);
       if (remedy === "a deploy") books.release("sound");
       await expectEnd(books);
     }),
