@@ -3,7 +3,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { GroupSettings } from "../client/index.ts";
-import { almostFullAt } from "../protocol/calls.ts";
 import { formatBytes } from "../support/format.ts";
 import { limitIn } from "./input.ts";
 import { useLoaded } from "./loading.ts";
@@ -22,8 +21,9 @@ const fields = [
   ["keep_seconds", "Hours in the history", "", 3600],
 ] as const;
 
-/** `minStoreBytes` of `env.ts`, which needs the types of Workers. */
+/** The server's `minStoreBytes` and `almostFullAt`. The console imports only the client. */
 const minBytes = 1e6;
+const almostFullAt = 0.89;
 
 interface Options {
   readonly session: Session;

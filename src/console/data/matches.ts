@@ -1,4 +1,4 @@
-/** Searches the names of keys for a text. The API selects keys only by their beginning, so the page compares them. */
+/** Searches the names of keys for a text, in the page, because the API selects keys only by their beginning. */
 
 import { readablePrefixes } from "../rights.ts";
 import type { Session } from "../session.ts";

@@ -13,7 +13,7 @@ const keys = await generateKeyPair("RS256");
 const jwks = JSON.stringify({ keys: [await exportJWK(keys.publicKey)] });
 const provider = createServer((_, response) => response.setHeader("content-type", "application/json").end(jwks));
 await new Promise<void>((resolve) => void provider.listen(0, "127.0.0.1", resolve));
-afterAll(() => void provider.close().closeAllConnections());
+afterAll(() => provider.close().closeAllConnections());
 
 const issuer = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
 const rules = [{ claim: "email", value: "ann@example.com", role: "writer" }];
@@ -47,8 +47,7 @@ const open = (hash: string, token = firstAdmin): Promise<Page> =>
   });
 
 const press = (within: Page | Locator, name: string) => within.getByRole("button", { name, exact: true }).click();
-const expectNames = (page: Page, names: readonly string[]) =>
-  expect.poll(() => page.locator(".keys .name, .keys .folder").allTextContents(), patience).toEqual(names);
+const namesOn = (page: Page) => () => page.locator(".keys .name, .keys .folder").allTextContents();
 const alertOf = (page: Page, text: string) => page.getByRole("alert").filter({ hasText: text }).waitFor();
 const untilClosed = (page: Page) => page.getByRole("dialog").waitFor({ state: "detached" });
 
@@ -63,18 +62,18 @@ describe.skipIf(isBrowserMissing)("finding a key", () => {
     await putAll(["shop/item0", "shop/item1", "shop/items/a", "shop/pear", "yard/pear"]);
     const page = await open("#/data");
     await search(page, "Begins with", "shop/item");
-    await expectNames(page, ["items/", "item0", "item1"]);
+    await expect.poll(namesOn(page), patience).toEqual(["items/", "item0", "item1"]);
     await search(page, "Contains", "pear");
-    await expectNames(page, ["pear"]);
+    await expect.poll(namesOn(page), patience).toEqual(["pear"]);
     await page.getByRole("link", { name: "Search all keys" }).click();
-    await expectNames(page, ["shop/pear", "yard/pear"]);
+    await expect.poll(namesOn(page), patience).toEqual(["shop/pear", "yard/pear"]);
   });
 
   test("finds a key by its full name from inside its folder", async () => {
     await putAll(["full/one", "full/two"]);
     const page = await open("#/data?prefix=full/");
     await search(page, "Contains", "full/two");
-    await expectNames(page, ["two"]);
+    await expect.poll(namesOn(page), patience).toEqual(["two"]);
   });
 
   test("opens the last key of a long list in sight, and keeps the list at a Save", async () => {
@@ -96,10 +95,10 @@ describe.skipIf(isBrowserMissing)("finding a key", () => {
     const [family, persian] = ["👨\u200d👩\u200d👧", "می\u200cخواهم"];
     await putAll([" a", "a", "a ", "a\u200d", "a\u202e", persian, family].map((name) => `names/${name}`));
     const page = await open("#/data?prefix=names/");
-    await expectNames(page, ["␣a", "a", "a␣", "a\\u{200d}", "a\\u{202e}", persian, family]);
+    await expect.poll(namesOn(page), patience).toEqual(["␣a", "a", "a␣", "a\\u{200d}", "a\\u{202e}", persian, family]);
     for (const name of [family, persian]) {
       await search(page, "Contains", name);
-      await expectNames(page, [name]);
+      await expect.poll(namesOn(page), patience).toEqual([name]);
     }
   });
 
@@ -108,7 +107,7 @@ describe.skipIf(isBrowserMissing)("finding a key", () => {
     const { token } = await admin().createToken({ name: "own", role: "reader", prefixes: ["own/a/", "own/b/"] });
     const page = await open("#/data", token);
     await search(page, "Contains", "plum");
-    await expectNames(page, ["own/a/plum", "own/b/plum"]);
+    await expect.poll(namesOn(page), patience).toEqual(["own/a/plum", "own/b/plum"]);
     await page.getByRole("button", { name: "Go back in time" }).click();
     await page.getByRole("slider").waitFor();
     expect(await page.getByRole("alert").count()).toBe(0);
@@ -181,6 +180,7 @@ describe.skipIf(isBrowserMissing)("groups", () => {
     await create();
     await press(page, "Use the name again");
     await page.getByRole("link", { name: "twice" }).waitFor();
+    expect((await admin().listGroups()).groups).toContainEqual({ group: "twice" });
   });
 });
 
@@ -222,12 +222,12 @@ describe.skipIf(isBrowserMissing)("signing in", () => {
     await page.getByRole("textbox", { name: "Value" }).fill("unsaved");
   }
 
-  async function expectSaved(page: Page, key: string): Promise<void> {
+  /** Returns the stored value and its author. */
+  async function save(page: Page, key: string): Promise<unknown> {
     await page.getByText("Your sign-in has expired").waitFor({ state: "detached" });
     await press(page, "Save");
-    const newest = async () => (await store().history(key)).revisions[0];
-    await expect.poll(newest, patience).toMatchObject({ updatedBy: "ann@example.com" });
-    expect(await (await admin().request(`kv/${key}`)).text()).toBe("unsaved");
+    await page.getByText("2 versions").waitFor();
+    return [await (await admin().request(`kv/${key}`)).text(), (await store().history(key)).revisions[0]?.updatedBy];
   }
 
   test("by a JWT, which expires during an edit", async () => {
@@ -251,7 +251,7 @@ describe.skipIf(isBrowserMissing)("signing in", () => {
     await alertOf(page, "Enter another one");
     await page.getByLabel("Token").fill(second);
     await press(page, "Sign in");
-    await expectSaved(page, "by-jwt");
+    expect(await save(page, "by-jwt")).toEqual(["unsaved", "ann@example.com"]);
   });
 
   const passAccess = async (page: Page, expires: string, email?: string): Promise<void> =>
@@ -268,7 +268,7 @@ describe.skipIf(isBrowserMissing)("signing in", () => {
     await page.getByRole("link", { name: "Sign in again in a new tab" }).waitFor();
     await passAccess(page, "3h");
     await press(page, "Continue here");
-    await expectSaved(page, "by-access");
+    expect(await save(page, "by-access")).toEqual(["unsaved", "ann@example.com"]);
   });
 
   test("tells a user of Cloudflare Access that no rule gives access, and offers no views", async () => {
