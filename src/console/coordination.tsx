@@ -131,7 +131,7 @@ function QueueList({
       timeLeft(queue.endsAtMs, readMs),
       <Line session={session} queue={queue} />,
     ];
-    return { key: name, cells, ...(actions && { actions }) };
+    return { key: name, cells, ...(mayEnd && { actions }) };
   });
   return (
     <section>

@@ -118,7 +118,8 @@ async function readLabels({ client }: Session, waiters: readonly Entry[]): Promi
   for (let from = 0; from < waiters.length; from += maxBatchKeys) {
     const keys = waiters.slice(from, from + maxBatchKeys).map(({ keyBytes }) => keyBytes);
     for (const entry of await client.getMany(keys)) {
-      if (entry?.value) labels.set(entry.key, textIn(entry.value) ?? "");
+      const text = textIn(entry?.value ?? new Uint8Array(0)) ?? "";
+      if (entry !== null && text !== "") labels.set(entry.key, text);
     }
   }
   return labels;
@@ -133,13 +134,14 @@ async function queueOf(
   const waiters = keys.filter(isWaiter).map(({ key, keyBytes, createRevision: token, updatedAt }) => ({
     key: nameOf(keyBytes),
     token,
-    label: labels.get(key) || `client ${token}`,
+    label: labels.get(key) ?? `client ${token}`,
     since: updatedAt ?? null,
   }));
   const [oldest] = keys;
   const obstacle = oldest === undefined || isWaiter(oldest) ? null : nameOf(oldest.keyBytes);
   const first = obstacle === null ? 1 : 0;
-  const terms = obstacle === null && oldest?.lease ? await admin.getLease(oldest.lease).catch(() => null) : null;
+  const lease = obstacle === null ? (oldest?.lease ?? null) : null;
+  const terms = lease === null ? null : await admin.getLease(lease).catch(() => null);
   return {
     name: decodeName(folder.slice(0, -1)),
     holder: obstacle === null ? (waiters[0] ?? null) : null,

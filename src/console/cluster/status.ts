@@ -1,7 +1,7 @@
 /** Words for the health of a group, as the server reports it. */
 
 import type { GroupState, HealthLevel, NodeState, ObjectState } from "../../client/index.ts";
-import { formatCount, formatTime, plural } from "../../support/format.ts";
+import { formatCount, plural } from "../../support/format.ts";
 
 export const scarceShare = 0.8;
 
@@ -28,16 +28,8 @@ export function progressOf({ term, commit_index: committed }: GroupState): strin
 }
 
 /** The heading of a view whose reading is old. Only the reading of an idle group gets old without a failure. */
-export function oldHeadingOf({
-  readAt,
-  pauseMs,
-}: {
-  readonly readAt: Date | null;
-  readonly pauseMs: number | null;
-}): string {
-  return pauseMs === null && readAt !== null
-    ? `This group was idle on ${formatTime(readAt)}`
-    : "The state of this group is unknown";
+export function oldHeadingOf({ pauseMs }: { readonly pauseMs: number | null }): string {
+  return pauseMs === null ? "This group was idle at the last reading" : "The state of this group is unknown";
 }
 
 /** The state of a group in a word and a line. */

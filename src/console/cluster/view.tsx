@@ -6,7 +6,7 @@
  */
 
 import type { ComponentChildren, VNode } from "preact";
-import { useRef } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { GroupState, NodeState, ObjectState } from "../../client/index.ts";
 import { formatBytes, formatCount, formatDuration } from "../../support/format.ts";
 import { describeLeaderChange } from "../../support/leader-change.ts";
@@ -16,7 +16,6 @@ import { Button, Problem, Waiting } from "../parts.tsx";
 import { isAdmin } from "../rights.ts";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
-import { useWork } from "../work.ts";
 import { Charts } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
@@ -55,24 +54,16 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
   );
   const isOld = useIsOld(observed);
   const { action, choose, close } = useMemberAction(observed);
-  const waking = useWork();
   const { value, error, reload } = observed;
   if (value === undefined) return error === undefined ? <Waiting rows={6} /> : <Freshness of={observed} />;
   const { state, rates } = value;
   const replace = isAdmin(session.rights) ? (id: string): void => choose({ kind: "replace", id }) : null;
-  const wake = (): Promise<void> => waking.run(() => session.admin.ready()).then(reload);
-  const isServing = !state.quiescent && state.health.available;
+  const wake = (): Promise<unknown> => session.admin.ready().finally(reload);
   return (
     <>
       <Freshness of={observed} why={whyIdle} />
-      {!isServing && <Problem error={waking.error} />}
       <div class={`situation ${isOld ? "outdated" : ""}`}>
-        <Summary
-          state={state}
-          oldHeading={isOld ? oldHeadingOf(observed) : null}
-          replace={replace}
-          wake={waking.isBusy ? null : wake}
-        />
+        <Summary state={state} oldHeading={isOld ? oldHeadingOf(observed) : null} replace={replace} wake={wake} />
         <RegionMap nodes={state.nodes} leader={state.leader} />
       </div>
       {!state.quiescent && hasMetrics && <Charts rates={rates} />}
@@ -99,8 +90,7 @@ interface SummaryOptions {
   /** Null if the state is the present one. */
   readonly oldHeading: string | null;
   readonly replace: ((id: string) => void) | null;
-  /** Null while the group is being woken. */
-  readonly wake: (() => Promise<void>) | null;
+  readonly wake: () => Promise<unknown>;
 }
 
 function Summary({ state, oldHeading, replace, wake }: SummaryOptions): VNode | null {
@@ -127,12 +117,30 @@ function Summary({ state, oldHeading, replace, wake }: SummaryOptions): VNode | 
       )}
       {!isOld && <LeaderChange state={state} />}
       {!isOld && !isIdle && health.level === "ok" && <p class="notice good">{health.summary}</p>}
-      {isIdle && (
-        <Button kind="main" disabled={wake === null} onClick={() => wake?.()}>
-          {wake === null ? "Waking…" : "Wake it"}
-        </Button>
-      )}
+      {isIdle && <WakeButton wake={wake} />}
     </section>
+  );
+}
+
+/** Its error ends with the idle state. After that, the findings say what is wrong. */
+function WakeButton({ wake }: Pick<SummaryOptions, "wake">): VNode {
+  const [{ isBusy = false, error }, setOutcome] = useState<{ isBusy?: boolean; error?: unknown }>({});
+  const press = async (): Promise<void> => {
+    setOutcome({ isBusy: true });
+    setOutcome(
+      await wake().then(
+        () => ({}),
+        (error_: unknown) => ({ error: error_ }),
+      ),
+    );
+  };
+  return (
+    <>
+      <Button kind="main" disabled={isBusy} onClick={press}>
+        {isBusy ? "Waking…" : "Wake it"}
+      </Button>
+      <Problem error={error} />
+    </>
   );
 }
 

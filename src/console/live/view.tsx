@@ -218,15 +218,15 @@ interface LaneOptions {
 
 function Lane({ title, writer, children }: LaneOptions): VNode | null {
   const waitsMs = writer.gapMs;
-  const message =
-    waitsMs > outageMs
-      ? `no response for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
-      : `longest gap ${formatDuration(Math.round(Math.max(writer.maxGapMs, waitsMs)))}`;
+  const isLate = writer.isRunning && waitsMs > outageMs;
+  const message = isLate
+    ? `no response for ${formatDuration(Math.round(waitsMs / 100) * 100)}`
+    : `longest gap ${formatDuration(Math.round(Math.max(writer.maxGapMs, waitsMs)))}`;
   return (
     <div class="lane">
       <div class="heading">
         <span>
-          {title} <span class={waitsMs > outageMs ? "late" : "muted"}>{message}</span>
+          {title} <span class={isLate ? "late" : "muted"}>{message}</span>
         </span>
         {children}
       </div>

@@ -40,6 +40,10 @@ export class Writer {
     return this.offsetMs === null ? this.stoppedMs : performance.now() - this.offsetMs;
   }
 
+  get isRunning(): boolean {
+    return this.offsetMs !== null;
+  }
+
   get gapMs(): number {
     return Math.max(0, this.nowMs - this.acknowledgedMs);
   }
@@ -61,13 +65,14 @@ export class Writer {
   }
 
   private async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    const isStopped = (): boolean => signal.aborted;
+    while (!isStopped()) {
       const startMs = this.nowMs;
       const isDone = await this.write(signal).then(
         () => true,
         () => false,
       );
-      if (signal.aborted) return;
+      if (isStopped()) return;
       const { nowMs } = this;
       if (isDone) {
         this.maxGapMs = Math.max(this.maxGapMs, nowMs - this.acknowledgedMs);

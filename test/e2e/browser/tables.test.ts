@@ -103,6 +103,7 @@ test.skipIf(browserPath === undefined)(
     const errors: string[] = [];
     page.on("pageerror", ({ message }) => errors.push(message));
     await page.goto(`${cluster.url.href}#/objects?class=SHOP&name=acme`);
+    await page.getByText(/Not updated since .* Each reading loads/).waitFor();
     await page.getByRole("link", { name: "Tables" }).click();
     await page.getByRole("link", { name: "orders" }).waitFor();
     await page.getByRole("link", { name: "orders" }).click();
@@ -118,6 +119,11 @@ test.skipIf(browserPath === undefined)(
     await page.getByText("among 5,000 rows examined. The table continues.").waitFor();
     await page.getByRole("button", { name: "Next" }).click();
     await page.getByRole("cell", { name: "u5050" }).waitFor();
+    await page.getByText("Not updated since").waitFor();
+    await page.route("**/v1/**", (route) => route.abort("connectionrefused"));
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.getByText("No new reading since").waitFor();
+    await page.unroute("**/v1/**");
     await page.getByLabel("Node").selectOption("n2");
     await page.getByText("0 rows of n2").waitFor();
     await page.setViewportSize({ width: 360, height: 700 });
