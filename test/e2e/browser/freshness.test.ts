@@ -3,10 +3,16 @@
 import type { Locator, Page, Request } from "playwright-core";
 import { describe, expect, test } from "vitest";
 import { connect, type GroupState, RaftAdmin, type RaftClient } from "../../../src/client/index.ts";
+import { calmTiming } from "../../../src/local/calm-timing.ts";
 import { patience } from "../patience.ts";
 import { consolePages, isBrowserMissing } from "./pages.ts";
 
-const pages = consolePages({ entry: "scripts/live/worker.ts", objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" } });
+const pages = consolePages({
+  entry: "scripts/live/worker.ts",
+  objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
+  // A group that becomes idle by itself would make the tests depend on the speed of the machine.
+  variables: { RAFT_TIMINGS: { laptop: { ...calmTiming, idleAfterMs: 600_000 } } },
+});
 const { open } = pages;
 
 const statusPath = /\/v1\/.*cluster(\?|$)/;
@@ -31,7 +37,7 @@ async function takeLock(group: string, name: string, query = ""): Promise<number
   return (await response.json<{ token: number }>()).token;
 }
 
-/** Controls the page's time, and reports the group as idle. A real one stays awake for longer than a test. */
+/** Controls the page's time, and reports the group as idle. */
 async function asIdle(page: Page): Promise<void> {
   await page.clock.install();
   await page.route(statusPath, async (route) => {
