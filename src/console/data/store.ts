@@ -150,17 +150,6 @@ export function parseExactly(text: string): unknown {
   });
 }
 
-/** The first created keys of a folder, and the number of all. */
-export async function readOldest(
-  session: Session,
-  prefix: string,
-  limit: number,
-): Promise<{ readonly items: readonly Item[]; readonly count: number }> {
-  const { results } = await session.client.txn({ success: [{ get: { prefix, sort: "createRevision", limit } }] });
-  const { entries = [], count = 0 } = results[0] ?? {};
-  return { items: entries.map((entry) => itemOf(entry)), count };
-}
-
 export async function readHistory(
   session: Session,
   name: string,
