@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { hasCode } from "../../client/base/errors.ts";
 import { Freshness } from "../freshness.tsx";
 import type { Loaded } from "../loading.ts";
 import type { Session } from "../session.ts";
@@ -11,9 +12,8 @@ import { bytesOfName } from "./names.ts";
 const idleMs = 60_000;
 /** A busy folder changes more often than a list can be read. */
 const pauseMs = 500;
-/** The client reconnects without a word, so only missing progress messages reveal that the server is gone. */
-const progressMs = 5000;
-const silenceMs = 3 * progressMs;
+/** A watch reconnects silently, so the group's status is checked too. That does not wake the group. */
+const checkMs = 15_000;
 
 interface Options {
   readonly session: Session;
@@ -26,7 +26,15 @@ interface Options {
   readonly changed: () => void;
 }
 
-type State = "following" | "silent" | "stopped";
+type State = "following" | "unreachable" | "unavailable" | "stopped";
+
+async function readState({ admin }: Session, signal: AbortSignal): Promise<State> {
+  try {
+    return (await admin.status({ signal, timeoutMs: checkMs })).health.available ? "following" : "unavailable";
+  } catch (error) {
+    return hasCode(error, "unreachable", "timeout") ? "unreachable" : "following";
+  }
+}
 
 /** Calls `changed` after changes, until nothing has happened for a minute. */
 function useWatch({ session, kind, name, seen, changed }: Options): { state: State; resume: () => void } {
@@ -49,9 +57,11 @@ function useWatch({ session, kind, name, seen, changed }: Options): { state: Sta
       if (!end.signal.aborted) setState("stopped");
       close();
     };
-    const hear = (): void => {
-      setState("following");
-      restart("silence", silenceMs, () => setState("silent"));
+    const check = async (): Promise<void> => {
+      const found = await readState(session, end.signal);
+      if (end.signal.aborted) return;
+      setState(found);
+      restart("check", checkMs, () => void check());
     };
     const report = (): void => {
       timers.delete("pause");
@@ -62,16 +72,16 @@ function useWatch({ session, kind, name, seen, changed }: Options): { state: Sta
       const span = kind === "key" ? { key: bytes } : name === "" ? { all: true as const } : { prefix: bytes };
       // After a stop, the revision on the page may have been compacted.
       const from = seen === undefined || resumptions > 0 ? undefined : { from: seen + 1 };
-      const watch = await session.client.watch({ ...span, ...from, progressMs, signal: end.signal });
+      const watch = await session.client.watch({ ...span, ...from, signal: end.signal });
       if (from === undefined) report();
       for await (const { type } of watch) {
-        hear();
         if (type !== "changes") continue;
         restart("idle", idleMs, stop);
         if (!timers.has("pause")) restart("pause", kind === "key" ? 0 : pauseMs, report);
       }
     };
-    hear();
+    setState("following");
+    restart("check", checkMs, () => void check());
     restart("idle", idleMs, stop);
     void follow().then(stop, stop);
     return close;
@@ -92,7 +102,12 @@ function useWatch({ session, kind, name, seen, changed }: Options): { state: Sta
 export function Follow(options: Options): VNode | null {
   const { kind, of: loaded } = options;
   const { state, resume } = useWatch(options);
-  const why = state === "silent" ? "The server does not respond." : `This page does not follow the ${kind} any more.`;
   if (state === "following" && loaded.error === undefined) return null;
+  const why = {
+    following: "",
+    unreachable: "The server does not respond.",
+    unavailable: "The group can't serve requests.",
+    stopped: `This page does not follow the ${kind} any more.`,
+  }[state];
   return <Freshness of={{ ...loaded, reload: resume }} why={why} name={`this ${kind}`} />;
 }

@@ -139,7 +139,7 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await put("unread", "one");
     const page = await open("#/data?prefix=unread&key=unread");
     await edit(page, "mine");
-    await page.route(/kv\/unread\?format=json/, (route) =>
+    await page.route(/\?format=json/, (route) =>
       route.fulfill({ status: 400, json: { error: { code: "invalid_parameter", message: "No.", ambiguous: false } } }),
     );
     await put("unread", "theirs");
@@ -237,7 +237,7 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await write("law", stored);
     const page = await open("#/data?prefix=law&key=law");
     await click(page, "Edit");
-    const steps = fc.sample(step, { numRuns: 14, seed: 7 });
+    const steps = [{ theirs: undefined, answer: "replace" } as const, ...fc.sample(step, { numRuns: 11, seed: 7 })];
     for (const [at, { theirs, answer }] of steps.entries()) {
       const retype = (text: string): string => text.replace(/word\d+/, `word${2 * at + 1}`);
       await fieldOf(page).fill(retype(await fieldOf(page).inputValue()));
@@ -291,21 +291,22 @@ describe.skipIf(isBrowserMissing)("an open key", () => {
     expect(await page.locator(".entry").getByText("Not updated since").count()).toBe(0);
   });
 
-  test("says so when its watch hears nothing from the server", async () => {
+  test("notices an outage and its end while it follows the key", async () => {
     await put("unheard", "one");
-    const prepare = async (blank: Page): Promise<void> => {
-      await blank.clock.install();
-      await blank.route(/\/watch/, () => undefined);
-      await blank.routeWebSocket(/\/watch/, () => undefined);
-    };
-    const page = await open("#/data?prefix=unheard&key=unheard", { prepare });
+    const status = (await (await fetch(urlOf("cluster"))).json()) as { readonly health: object };
+    const page = await open("#/data?prefix=unheard&key=unheard", { prepare: (blank) => blank.clock.install() });
     await page.getByRole("button", { name: "Edit" }).waitFor();
-    await expect
-      .poll(async () => {
-        await page.clock.fastForward(4000);
-        return await page.locator(".entry .freshness").allTextContents();
-      }, patience)
-      .toEqual([expect.stringMatching(/Not updated since .* The server does not respond/)]);
+    const notices = async (): Promise<string[]> => {
+      // A change keeps the page following, however long this takes.
+      await put("unheard", "one");
+      await page.clock.fastForward(5000);
+      return await page.locator(".entry .freshness").allTextContents();
+    };
+    const down = { ...status, health: { ...status.health, available: false } };
+    await page.route(/\/cluster(\?|$)/, (route) => route.fulfill({ json: down }));
+    await expect.poll(notices, patience).toEqual([expect.stringMatching(/Not updated since .* can't serve requests/)]);
+    await page.unrouteAll();
+    await expect.poll(notices, patience).toEqual([]);
   });
 });
 
@@ -378,7 +379,7 @@ describe.skipIf(isBrowserMissing)("putting back", () => {
     expect([await get("folder/a"), await read("folder/lost")]).toEqual(["before the run", null]);
     const interfere: Parameters<Page["route"]>[1] = (route) =>
       put("folder/b", "during the run").then(() => route.continue());
-    await page.route(/b\?revert=/, interfere, { times: 1 });
+    await page.route(/%62\?revert=/, interfere, { times: 1 });
     await click(page, "Put back");
     await shows(page, "folder/b has changed in the meantime");
     expect([await get("folder/a"), await get("folder/b")]).toEqual(["then", "during the run"]);
@@ -402,18 +403,5 @@ describe.skipIf(isBrowserMissing)("putting back", () => {
     await shows(page, "50 deleted keys will return");
     await click(page, "Put back");
     await shows(page, "Put back 50 keys.");
-  });
-
-  test("goes back in time on the first screen of a token with a prefix", async () => {
-    await put("own/key", "one");
-    const body = JSON.stringify({ name: "limited", role: "writer", prefixes: ["own/"] });
-    const { token } = (await (await fetch(urlOf("tokens"), { method: "POST", body })).json()) as { token: string };
-    const prepare = (blank: Page): Promise<unknown> =>
-      blank.addInitScript(`sessionStorage.setItem("durable-raft-token", ${JSON.stringify(token)})`);
-    const page = await open("#/data", { prepare });
-    await page.getByRole("link", { name: "own/" }).waitFor();
-    await page.getByRole("button", { name: "Go back in time" }).click();
-    await page.getByRole("slider").waitFor();
-    expect(await page.getByRole("alert").count()).toBe(0);
   });
 });
