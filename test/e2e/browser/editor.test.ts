@@ -3,6 +3,7 @@
 import * as fc from "fast-check";
 import type { Page } from "playwright-core";
 import { describe, expect, test } from "vitest";
+import { connect } from "../../../src/client/index.ts";
 import { patience } from "../patience.ts";
 import { consolePages, isBrowserMissing } from "./pages.ts";
 
@@ -390,11 +391,9 @@ describe.skipIf(isBrowserMissing)("putting back", () => {
 
   test("stops at Cancel, says how far it got, and continues", async () => {
     const keys = Array.from({ length: 300 }, (_, at) => ({ put: { key: `long/${at}`, value: "1" } }));
-    for (let from = 0; from < keys.length; from += 100) {
-      await fetch(urlOf("txn"), { method: "POST", body: JSON.stringify({ success: keys.slice(from, from + 100) }) });
-    }
-    const deletion = await fetch(urlOf("kv?prefix=long/"), { method: "DELETE" });
-    const { revision } = (await deletion.json()) as { readonly revision: number };
+    const raft = connect({ url: pages.cluster.url.origin });
+    for (let from = 0; from < keys.length; from += 100) await raft.txn({ success: keys.slice(from, from + 100) });
+    const { revision } = await raft.deleteMany({ prefix: "long/" });
     const page = await open(`#/data?prefix=long/&revision=${revision - 1}`);
     await page.route(/\/copy/, (route) => click(page, "Cancel").then(() => route.continue()), { times: 1 });
     await click(page, "Put all back…");
