@@ -127,7 +127,7 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
           <input type="checkbox" checked={isKept} onChange={(event) => setKept(event.currentTarget.checked)} /> Keep it
           in this browser
         </label>
-        <Problem error={isUnknown(problem) ? "No such token. It may have expired or been revoked." : problem} />
+        <Problem error={refusalOf(problem) ?? problem} />
         <button class="button main" disabled={isBusy}>
           Sign in
         </button>
@@ -136,6 +136,10 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
   );
 }
 
-function isUnknown(problem: unknown): boolean {
-  return problem instanceof RaftError && problem.code === "unauthorized";
+function refusalOf(problem: unknown): string | undefined {
+  const code = problem instanceof RaftError ? problem.code : undefined;
+  if (code === "unauthorized") return "No such token. It may have expired or been revoked.";
+  if (code === "forbidden")
+    return "Your sign-in gives you no rights here. Enter a token, or ask an admin for a rule in RAFT_JWT.";
+  return undefined;
 }

@@ -274,7 +274,7 @@ describe.skipIf(isBrowserMissing)("signing in", () => {
   test("tells a user of Cloudflare Access that no rule gives access, and offers no views", async () => {
     const page = await pages.open("", { prepare: (opened) => passAccess(opened, "1h", "bob@example.com") });
     await page.getByLabel("Token").waitFor();
-    await alertOf(page, "no rule of RAFT_JWT matches you");
+    await alertOf(page, "gives you no rights here");
     expect(await page.getByRole("navigation").count()).toBe(0);
   });
 });
