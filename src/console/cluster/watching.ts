@@ -1,4 +1,4 @@
-/** Decides when a view reads the status of a group again. A status call starts no timer, so an idle group stays idle. */
+/** Decides when a view reads the status of a group again. */
 
 import { useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
@@ -12,7 +12,7 @@ export const whyIdle = "The group was idle, so this page has stopped looking.";
 
 /**
  * Returns null for an idle group whose nodes all respond, so that they can leave memory. Any other group is read again,
- * so that its healing is noticed.
+ * so that its healing is noticed. A status call starts no timer, so an idle group stays idle.
  *
  * @param state undefined after a failure
  */
