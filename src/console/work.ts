@@ -27,7 +27,7 @@ export interface Runner extends State {
 export function useWork(): Runner {
   const [state, setState] = useState<State>({ phase: "idle" });
   const running = useRef<AbortController | null>(null);
-  const isStopAsked = useRef(false);
+  const stopped = useRef<AbortSignal | null>(null);
   const update = (change: Partial<State>): void => setState((before) => ({ ...before, ...change }));
   const isBusy = state.phase === "running" || state.phase === "stopping";
   useLeaveQuestion(isBusy ? "An action is still running, and may be left half done. Leave anyway?" : null);
@@ -35,12 +35,13 @@ export function useWork(): Runner {
   const run: Runner["run"] = async (perform) => {
     if (running.current !== null) return false;
     const { signal } = (running.current = new AbortController());
-    isStopAsked.current = false;
     setState({ phase: "running" });
     try {
       await perform({ signal, report: (progress) => update({ progress }) });
-      setState({ phase: isStopAsked.current ? "late" : "idle" });
-      return !isStopAsked.current;
+      // The signal is also aborted if the work's own result has removed the component.
+      const isLate = stopped.current === signal;
+      setState({ phase: isLate ? "late" : "idle" });
+      return !isLate;
     } catch (error) {
       // The client wraps the reason of the signal.
       const isStop = signal.aborted && [error, (error as Error | undefined)?.cause].includes(signal.reason);
@@ -52,7 +53,7 @@ export function useWork(): Runner {
   };
   const stop = (): void => {
     if (running.current === null) return;
-    isStopAsked.current = true;
+    stopped.current = running.current.signal;
     running.current.abort();
     update({ phase: "stopping" });
   };

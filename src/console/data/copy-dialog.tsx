@@ -54,8 +54,9 @@ export function CopyFolderDialog({ session, from, moves, done, close }: Options)
       report("No key has changed yet.");
       const { count, first } =
         (existing ?? "refuse") === "refuse" ? await findTaken(session, copy, signal) : { count: 0, first: undefined };
-      if (first !== undefined)
+      if (first !== undefined) {
         throw taken(`The name ${shownName(first)} is taken${count > 1 ? `, like ${plural(count - 1, "other")}` : ""}.`);
+      }
       signal.throwIfAborted();
     }
     const state = (begun.current ??= { keys: 0 });

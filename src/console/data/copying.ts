@@ -58,7 +58,7 @@ async function* keysBelow({ client }: Session, name: string, signal: AbortSignal
   do {
     const page = await client.list({ prefix, keysOnly: true, limit: 1000, cursor, signal });
     for (const { keyBytes: key } of page.entries) yield { key, rest: encodeHex(key.subarray(prefix.length)) };
-    cursor = page.cursor as string | null;
+    cursor = page.cursor;
   } while (cursor !== null);
 }
 

@@ -209,8 +209,9 @@ function RestoreDialog({ state, backup, read, restore, close }: DialogOptions): 
     // Only the first attempt checks, because it adds a backup itself.
     const change = isChecked.current ? undefined : changeSince(seen, await read());
     isChecked.current = true;
-    if (change !== undefined)
+    if (change !== undefined) {
       throw new Error(`${change} Cancel and choose Refresh, or press “Replace its data” again.`);
+    }
     await restore(backup, choice).catch((error: unknown) => {
       if (!(error instanceof RaftError) || error.code !== "effects_pending") throw error;
       setPending(error.facts as PendingEffects);

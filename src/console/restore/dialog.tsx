@@ -23,10 +23,8 @@ interface Options {
 let lastRestore: { readonly group: string; readonly id: string; readonly state: State } | undefined;
 
 function statesOf(group: string, backup: Backup): (readonly [State, string])[] {
-  const [last, earlier] = [
-    lastStateOf(backup),
-    lastRestore?.group === group && lastRestore.id === backup.id && lastRestore.state,
-  ];
+  const last = lastStateOf(backup);
+  const earlier = lastRestore?.group === group && lastRestore.id === backup.id ? lastRestore.state : undefined;
   const states: (readonly [State, string])[] = [[backup, `The copy of ${describeState(backup, backup.keys)}`]];
   if (earlier && earlier.revision > backup.revision && earlier.revision < last.revision) {
     states.push([earlier, `The state that you restored before, of ${describeState(earlier)}`]);

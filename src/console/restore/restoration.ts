@@ -60,8 +60,9 @@ export class Restoration {
       const cause = "Another program wrote in the meantime, or the backup does not have the TTL of a key.";
       throw new Error(`${into} differs from the backup. ${cause} Look at it in Data, or press Restore again.`);
     }
-    if (warning !== undefined && keysOf(result) > 0)
+    if (warning !== undefined && keysOf(result) > 0) {
       throw new Error(`The restore has ended with a warning. ${warning}`);
+    }
     return stateOf(result);
   }
 

@@ -324,6 +324,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const page = await open("#/backups?group=shelf");
     await page.getByRole("button", { name: "Restore…" }).click();
     expect(await page.getByText("This group is not in RAFT_BACKUP_PLAN").count()).toBe(0);
+    await page.getByLabel("Into the group").fill("shelf-restored");
     await page.getByRole("button", { name: "Restore", exact: true }).click();
     await page.getByText("shelf-restored has keys already").waitFor();
     expect(await (await fetch(target)).text()).toBe("live");

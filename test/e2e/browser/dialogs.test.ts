@@ -161,7 +161,8 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await held;
     await fill("half-restored", { a: "1" });
     await click(page, "Cancel");
-    await says(page, "Stopped. half-restored may be partly restored. It now has 1 key, and had 0.");
+    await says(page, "Stopped.");
+    expect(await page.getByRole("dialog").textContent()).toContain("partly restored. It now has 1 key, and had 0.");
   });
 
   test("a second restore of one backup asks for the state, and does not take the damage", async () => {
@@ -257,6 +258,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await page.getByLabel("Allow two voters").check();
     await click(page, "Demote");
     await page.getByRole("button", { name: "Promote n3" }).waitFor();
+    expect(await valuesOf("words")).toEqual({ a: "1", b: "2" });
     await page.unrouteAll({ behavior: "ignoreErrors" });
   });
 
@@ -274,6 +276,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await admin.restoreObject("SHOP", "acme");
     await click(page, "Replace its data");
     await says(page, "Another restore has changed this object");
+    expect(await page.getByText("Restored to").count()).toBe(0);
     await click(page, "Replace its data");
     await page.getByText("Restored to").waitFor();
   });
