@@ -1,19 +1,15 @@
 /** Reports the nodes, the health, the backup and the cost of one group of any kind. */
 
-import { within } from "../cluster/access/target.ts";
 import { plansClass } from "../cluster/base/backup-plan.ts";
-import { ApiError, returning } from "../cluster/base/errors.ts";
 import { type BackupState, backupStateOf, identityOf, readBackupNote } from "../cluster/health/backup-age.ts";
 import { costOf, usageOf } from "../cluster/health/cost.ts";
 import { emptyStartFindings } from "../cluster/health/empty-start.ts";
-import { type Finding, finding, healthOf } from "../cluster/health/findings.ts";
-import { groupStateOf } from "../cluster/health/group-state.ts";
+import { type Finding, finding, halfRestored, healthOf } from "../cluster/health/findings.ts";
+import { groupStateOf, isHalfRestored } from "../cluster/health/group-state.ts";
 import { findUnheardPeers } from "../cluster/health/unheard-peers.ts";
 import { type GroupReport, maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
 import { boundClasses } from "../cluster/objects/classes.ts";
 import type { Env } from "../env.ts";
-import { awaitsImport } from "../protocol/membership.ts";
-import { readBackupStatus } from "../replicated/transfer/registration.ts";
 import { isBoundName } from "../support/group-name.ts";
 import { awaitUpTo } from "../support/time.ts";
 import type { NamedGroup } from "./any-group.ts";
@@ -38,8 +34,7 @@ export async function describeGroup(
   // all callers.
   const cost = (target.access?.reads ?? null) === null ? costOf(usageOf(report.statuses), Date.now()) : null;
   const kind = report.newest?.status.kind ?? group.kind;
-  const rated = healthOf(state, findings, target.members, unheard, { name, kind });
-  const health = findings.includes(halfRestored) ? { ...rated, available: false } : rated;
+  const health = healthOf(state, findings, target.members, unheard, { name, kind });
   return { report, body: { group: name, kind, ...state, health, backup, cost } };
 }
 
@@ -53,29 +48,16 @@ function storeExtras({ cluster, target }: NamedGroup): (report: GroupReport) => 
   };
 }
 
-export const halfRestored = finding(
-  "awaits_restore",
-  [],
-  "A restore is under way or was interrupted, so calls and backups fail.",
-  "If it was interrupted, restore the object again.",
-);
-
 export function backupFailed(reason: string): Finding {
   return finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again.");
 }
 
 /** Begins to read the bucket's registry. An operator needs the status most in an outage, so the bucket can't hold it up. */
-function boundExtras(env: Env, { name, kind, target }: NamedGroup): (report: GroupReport) => Promise<Extras> {
+function boundExtras(env: Env, { name, target }: NamedGroup): (report: GroupReport) => Promise<Extras> {
   const found = boundClasses(env).find((one) => name.startsWith(`${one.name}/`));
   const reads = found && Promise.all([found.registry.entry(target.group), found.registry.failures(1, target.group)]);
   const registered = awaitUpTo(Promise.resolve(reads?.catch(() => undefined)), maxStatusMs);
-  return async ({ newest }) => {
-    const isAsked = kind === "object" && newest !== undefined;
-    const status = isAsked && (await readBackupStatus(within(target, 2 * maxStatusMs), "stale").catch(returning()));
-    const isHalfRestored =
-      status === false
-        ? awaitsImport(newest?.status.settings ?? {})
-        : !(status instanceof ApiError) && status.isHalfRestored;
+  return async (report) => {
     const [entry, failures = []] = (await registered) ?? [];
     const atMs = entry?.lastBackup?.timeMs;
     const last =
@@ -84,7 +66,7 @@ function boundExtras(env: Env, { name, kind, target }: NamedGroup): (report: Gro
         : { time: new Date(atMs).toISOString(), age_ms: Math.max(0, Date.now() - atMs) };
     return {
       backup: found === undefined ? null : { planned: plansClass(env, found.name), ...last },
-      findings: isHalfRestored ? [halfRestored] : failures.map(({ reason }) => backupFailed(reason)),
+      findings: isHalfRestored(report) ? [halfRestored] : failures.map(({ reason }) => backupFailed(reason)),
     };
   };
 }

@@ -98,6 +98,19 @@ export async function restoreBackup(
   return saved;
 }
 
+/**
+ * Returns the backup from before the first restore since `restored` was made, unless that is `saved`. After a migration
+ * or a write, nothing shows that a restore repeats an earlier one, and only that one has saved the lost writes.
+ */
+export function savedEarlier(
+  { backups }: FoundObject,
+  restored: ObjectBackup,
+  saved: ObjectBackup | null,
+): ObjectBackup | undefined {
+  const first = backups.findLast(({ reason, timeMs }) => reason === "before_restore" && timeMs > restored.timeMs);
+  return first?.id === saved?.id || restored.reason === "before_restore" ? undefined : first;
+}
+
 function opening({ registry }: ObjectClass, group: string, backup: ObjectBackup): OpenBackup {
   return () => getStream(registry.bucket, registry.backupKey(group, backup));
 }

@@ -26,6 +26,7 @@ export type FaultCode =
   | "store_full"
   | "data_disputed"
   | "node_paused"
+  | "awaits_restore"
   | "calls_failed";
 
 export type RegistryReport = { readonly group: string } & (

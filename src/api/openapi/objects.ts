@@ -163,7 +163,7 @@ export const objectsDescription: ResourceDescription = {
       id: "restoreObject",
       summary: "Backs up an object, and then replaces its data with that of an earlier backup.",
       description:
-        "A backup of an earlier version is migrated. A refused restore changes nothing. To undo the restore, pass the id of the response's `saved` as `backup`.",
+        "A backup of an earlier version is migrated. A refused restore changes nothing. To undo the restore, pass the id of the response's `saved` as `backup`. If it repeats an earlier restore, `saved_earlier` has the data from before that one.",
       query: {
         ...query,
         ...backupChoice,
@@ -174,7 +174,14 @@ export const objectsDescription: ResourceDescription = {
       },
       answers: ok(
         "Both backups.",
-        objectOf({ class: text, ...address, restored: "ObjectBackup", saved: nullable("ObjectBackup"), unrestored }),
+        objectOf({
+          class: text,
+          ...address,
+          restored: "ObjectBackup",
+          saved: nullable("ObjectBackup"),
+          "saved_earlier?": "ObjectBackup",
+          unrestored,
+        }),
       ),
       errors: [...errors, "store_full", "effects_pending"],
     },

@@ -219,6 +219,8 @@ async function printRestored(result: ObjectRestoreResult, output: Context["outpu
   if (output.isJson) return await output.json(result);
   // Both lines are written at once, because several objects are restored at a time.
   const undo = result.saved === null ? [] : [`To undo this, restore with --backup ${result.saved.id}`];
+  const { id, time } = result.saved_earlier ?? {};
+  if (id !== undefined) undo.push(`The data from before the earlier restore of ${time} is in --backup ${id}`);
   await Promise.all(
     [`${titleOf(result)} restored to ${result.restored.time}`, ...undo].map((line) => output.line(line)),
   );

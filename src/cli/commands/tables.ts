@@ -49,6 +49,11 @@ function parseFilter(text: string, earlier: Filter | undefined): Filter {
   if (operator === undefined || /^[=<>]/.test(value)) {
     throw new InvalidArgumentError(`Write a column, one of = != < <= > >= ~, and a value, as in "odd name"='text'.`);
   }
+  if (/^\s*[^'\s].*\s(?:and|or)\s+\S+\s*(?:!=|[=<>~])/is.test(value)) {
+    throw new InvalidArgumentError(
+      "A page has one filter. For more, query a dump. To find this text, put it in 'quotes'.",
+    );
+  }
   const column = inQuotes?.replaceAll('""', '"') ?? plain?.trim();
   return { column, operator: operator as Filter["operator"], value: value.trim() };
 }

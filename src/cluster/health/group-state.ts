@@ -1,6 +1,7 @@
 /** The state of a group and its nodes, in the form of `GET /cluster`. */
 
 import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
+import { awaitsImport } from "../../protocol/membership.ts";
 import type { GroupReport, MemberReport } from "../members/node-status.ts";
 
 /**
@@ -141,4 +142,9 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     standing: status.standing,
     ...(status.standingReason !== null && { reason: status.standingReason }),
   };
+}
+
+/** Whether an object or a state machine refuses its calls until a restore has ended. */
+export function isHalfRestored({ newest }: GroupReport): boolean {
+  return newest?.status.startup?.awaitsRestore === true || awaitsImport(newest?.status.settings ?? {});
 }

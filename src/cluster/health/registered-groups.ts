@@ -26,13 +26,14 @@ import {
   finding,
   type FindingCode,
   findingCodes,
+  halfRestored,
   type Health,
   type HealthLevel,
   healthOf,
   startFailed,
   withFindings,
 } from "./findings.ts";
-import { groupStateOf } from "./group-state.ts";
+import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type SurveyedGroup } from "./survey-steps.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
 
@@ -146,7 +147,10 @@ async function check(
   // A node that has left memory has forgotten why its class does not start.
   const step = report.newest === undefined ? -1 : (report.newest.status.startup?.step ?? startSteps.running);
   const remembered = fault.text !== undefined && step <= (fault.step ?? -1) ? [startFailed([], fault.text)] : [];
-  const found = healthOf(state, [], target.members, unheard, { name: nameOf(binding, group), kind });
+  const found = healthOf(state, isHalfRestored(report) ? [halfRestored] : [], target.members, unheard, {
+    name: nameOf(binding, group),
+    kind,
+  });
   const isKnown = found.findings.some(({ code }) => code === "start_failed");
   const health = isKnown || remembered.length === 0 ? found : withFindings({ ...found, available: false }, remembered);
   const cause = health.findings.find(
@@ -175,6 +179,7 @@ const suspicions: Readonly<Partial<Record<string, string>>> = {
   start_failed: "A call has failed because the state machine does not start.",
   store_full: "The storage is full.",
   data_disputed: "The data of the nodes differs, and no majority agrees.",
+  awaits_restore: halfRestored.text,
   node_paused: "A node has stopped at an entry.",
 };
 

@@ -158,7 +158,11 @@ async function askAll(
   return { willing: nodesWith(false), applied: nodesWith(true) };
 }
 
-function wasApplied(entry: number, { applied }: Answers): ApiError {
-  const advice = "Replace the nodes that fail at it: remove each one, and add it again.";
+function wasApplied(entry: number, { applied, willing }: Answers): ApiError {
+  // A change of the members needs a majority that works.
+  const advice =
+    applied.length > willing.length
+      ? "Replace the nodes that fail at it: remove each one, and add it again."
+      : "Deploy code that handles the entry on every node.";
   return new ApiError("not_skippable", `Entry ${entry} was applied by ${applied.join(", ")}. ${advice}`);
 }

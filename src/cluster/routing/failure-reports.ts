@@ -86,7 +86,7 @@ function reportOf(group: string, error: ApiError, hasMajority: () => boolean): R
 
 /** Undefined for an error that is about the request, such as an exception of the user's code. */
 function faultOf({ code, facts }: ApiError, hasMajority: () => boolean): FaultCode | undefined {
-  if (code === "store_full" || code === "data_disputed") return code;
+  if (code === "store_full" || code === "data_disputed" || code === "awaits_restore") return code;
   if (code === "misconfigured") return "reason" in facts ? "start_failed" : undefined;
   if (code !== "no_leader" && code !== "timeout" && code !== "unavailable") return undefined;
   if ("entry" in facts) return "node_paused";

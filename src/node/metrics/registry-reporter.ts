@@ -83,7 +83,8 @@ function reportOf(node: Node, hasServed: boolean): RegistryReport | null {
   if (replica.divergence?.state === "disputed") return { group, state: "suspect", code: "data_disputed" };
   if (node.isPaused) return { group, state: "suspect", code: "node_paused" };
   if (raft.role !== "leader") return null;
-  const { step = startSteps.running, failure } = machine.startup ?? {};
+  const { step = startSteps.running, failure, awaitsRestore } = machine.startup ?? {};
+  if (awaitsRestore) return { group, state: "suspect", code: "awaits_restore" };
   if (failure !== undefined) {
     return { group, state: "start_failed", step, text: failure.slice(0, maxReportedTextLength) };
   }

@@ -84,6 +84,7 @@ test("raftctl prints tables and pages, and says where a page ends", async () => 
     print("rows orders --where ownr=u1"),
     raftctl.run("raftctl tables"),
   ]);
+  expect((await print("rows orders --where 'id>0 AND owner=u1'")).errors).toContain("A page has one filter");
   expect(tables.output).toMatch(/^orders +over 1,000 +id, owner, amount$/m);
   expect(first.output).toContain(`1   ${hostile}\\x1b[2J  9007199254740993\n`);
   expect(bounded.errors).toMatch(/^This page has examined 5,000 rows\. .* --after=\S+\n$/);

@@ -5,6 +5,7 @@ import { describe, expect, test, vi } from "vitest";
 import { Registry } from "../../../src/cluster/objects/registry.ts";
 import { replicate, runBackups } from "../../../src/index.ts";
 import { callLibrary } from "../../../src/replicated/caller/stub.ts";
+import { groupOf } from "../../../src/replicated/calls/object-names.ts";
 import { residenceMethod } from "../../../src/replicated/transfer/residence.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
@@ -392,12 +393,30 @@ test("an interrupted restore shows as unavailable, and its retry clears that and
     await expect(world.backUp()).rejects.toThrow("interrupted");
     const shown = await world.http("objects/ROOM/object?name=a");
     expect(shown).toMatchObject({ health: { available: false, findings: [{ code: "awaits_restore" }] } });
+    await expect(world.say("2", "a")).rejects.toThrow("interrupted");
+    await world.sleep(2000);
+    const named = { group: "ROOM/a", code: "awaits_restore" };
+    expect((await world.http("deployment/health")).findings).toContainEqual(expect.objectContaining(named));
     expect((await world.restore("name=a")).saved).toEqual({ ...shown.backups[0], reason: "before_restore" });
     await world.sleep(2000);
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ health: { available: true, findings: [] } });
+    expect((await world.http("deployment/health")).findings).not.toContainEqual(expect.objectContaining(named));
     expect((await world.restore("name=a")).saved).toEqual(shown.backups[0]);
     await world.backUp();
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ changed: false, backups: { length: 3 } });
+  }));
+
+test("a restore names the backup of an earlier one, and takes the hash that health shows in place of a name", () =>
+  play(new Rooms(Room), async (world) => {
+    await world.say("1", "user:1");
+    await world.backUp();
+    await world.say("precious", "user:1");
+    const first = await world.restore(`name=${await groupOf("user:1")}`);
+    expect(first).toMatchObject({ status: 200, name: "user:1" });
+    expect(first).not.toHaveProperty("saved_earlier");
+    await world.say("2", "user:1");
+    expect(await world.restore("name=user:1")).toMatchObject({ saved_earlier: first.saved });
+    expect(await world.lines("user:1")).toEqual(["1"]);
   }));
 
 test("with a mistyped plan, the classes are listed and health names the field", () =>

@@ -191,6 +191,7 @@ test.for([1, 2])("a state machine in dispute is named within a minute, until it 
     for (const waitMs of [3000, hour]) {
       await books.sleep(waitMs);
       expect(await books.findings()).toContain("BOOK/acme data_disputed");
+      expect(await books.health()).toMatchObject({ groups: [{ available: false }] });
     }
     expect(await books.post(`${clusterPath}/settle`, { node: "n2" })).toMatchObject({ status: 200 });
     await expectEnd(books);

@@ -127,4 +127,6 @@ export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "
    * attempt made.
    */
   readonly saved: ObjectBackup | null;
+  /** The backup that an earlier restore has made since `restored`. If this call repeats that restore, it has the lost writes. */
+  readonly saved_earlier?: ObjectBackup;
 }
