@@ -139,7 +139,8 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
 function refusalOf(problem: unknown): string | undefined {
   const code = problem instanceof RaftError ? problem.code : undefined;
   if (code === "unauthorized") return "No such token. It may have expired or been revoked.";
-  if (code === "forbidden")
+  if (code === "forbidden") {
     return "Your sign-in gives you no rights here. Enter a token, or ask an admin for a rule in RAFT_JWT.";
+  }
   return undefined;
 }
