@@ -161,6 +161,7 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("link", { name: "Objects of ROOM" }).click();
     await expect.poll(() => page.getByText("backup failed").count(), patience).toBe(0);
     await page.getByRole("searchbox").fill("room-");
-    await expect.poll(() => page.getByRole("rowheader").allTextContents(), patience).toEqual(["room-1", "room-2"]);
+    const listing = page.getByRole("table").filter({ hasText: "Backup size" });
+    await expect.poll(() => listing.getByRole("rowheader").allTextContents(), patience).toEqual(["room-1", "room-2"]);
   },
 );
