@@ -33,13 +33,25 @@ const pageFile = "/console/index.html";
 const html = "text/html; charset=utf-8";
 const source = resolve(projectPath, "src/console");
 
-/** The console has no collections, which are a tenth of its script. A bundler can't drop them, because a method of the client creates them. */
-const withoutCollections: Plugin = {
-  name: "without-collections",
+/**
+ * What the console does not call, by the client's modules. They would be a fifth of its script, and a bundler can't drop
+ * them, because methods of the client use them.
+ */
+const unused: Readonly<Record<string, readonly string[]>> = {
+  "collection.ts": ["Collection"],
+  "optimistic.ts": ["transaction"],
+  "update.ts": ["update", "updateEntry"],
+  "once.ts": ["once"],
+  "place.ts": ["whileHeld", "withPermit"],
+};
+
+const withoutUnused: Plugin = {
+  name: "without-unused",
   setup: (bundler) =>
-    bundler.onLoad({ filter: /collections[\\/]collection\.ts$/ }, () => ({
-      contents: "export const Collection = null;",
-    })),
+    bundler.onLoad({ filter: /src[\\/]client[\\/]/ }, ({ path }) => {
+      const names = unused[basename(path)];
+      return names && { contents: names.map((name) => `export const ${name} = null;`).join("") };
+    }),
 };
 
 /** The files by their paths below the server's address. */
@@ -49,7 +61,7 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
     entryPoints: { app: "src/console/main.tsx" },
     outdir: "/console",
     splitting: true,
-    plugins: [withoutCollections],
+    plugins: [withoutUnused],
   });
   const file = (name: string): string => readFileSync(resolve(source, name), "utf8");
   const built = outputFiles.map(({ path, text }): [string, ConsoleFile] => [
