@@ -292,7 +292,7 @@ describe.skipIf(isBrowserMissing)("an open key", () => {
     expect(await page.locator(".entry").getByText("Not updated since").count()).toBe(0);
   });
 
-  test("notices an outage and its end while it follows the key", async () => {
+  test("notices an outage, a stopped server and their end while it follows the key", async () => {
     await put("unheard", "one");
     const status = (await (await fetch(urlOf("cluster"))).json()) as { readonly health: object };
     const page = await open("#/data?prefix=unheard&key=unheard", { prepare: (blank) => blank.clock.install() });
@@ -306,6 +306,8 @@ describe.skipIf(isBrowserMissing)("an open key", () => {
     const down = { ...status, health: { ...status.health, available: false } };
     await page.route(/\/cluster(\?|$)/, (route) => route.fulfill({ json: down }));
     await expect.poll(notices, patience).toEqual([expect.stringMatching(/Not updated since .* can't serve requests/)]);
+    await page.route(/\/cluster(\?|$)/, (route) => route.abort());
+    await expect.poll(notices, patience).toEqual([expect.stringContaining("The server does not respond.")]);
     await page.unrouteAll();
     await expect.poll(notices, patience).toEqual([]);
   });
@@ -389,7 +391,7 @@ describe.skipIf(isBrowserMissing)("putting back", () => {
     expect([await get("folder/b"), await get("folder/lost")]).toEqual(["then", "then"]);
   });
 
-  test("stops at Cancel, says how far it got, and continues", async () => {
+  test("stops at Cancel, continues, and warns before it replaces many keys", async () => {
     const keys = Array.from({ length: 300 }, (_, at) => ({ put: { key: `long/${at}`, value: "1" } }));
     const raft = connect({ url: pages.cluster.url.origin });
     for (let from = 0; from < keys.length; from += 100) await raft.txn({ success: keys.slice(from, from + 100) });
@@ -402,5 +404,13 @@ describe.skipIf(isBrowserMissing)("putting back", () => {
     await shows(page, "50 deleted keys will return");
     await click(page, "Put back");
     await shows(page, "Put back 50 keys.");
+    await put("long/7", "2");
+    await page.goto(`${pages.cluster.url.href}#/data?prefix=long/&revision=${revision - 1}`);
+    await click(page, "Put all back…");
+    await page.getByLabel("Also replace").check();
+    await shows(page, "A change that is made during that time may be replaced.");
+    await click(page, "Put back");
+    await shows(page, "Put back 300 keys.");
+    expect(await get("long/7")).toBe("1");
   });
 });
