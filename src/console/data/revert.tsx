@@ -36,13 +36,13 @@ export function RevertDialog(options: Options): VNode | null {
   const { session, name, revision, close, done } = options;
   const isEditable = mayWrite(session.rights);
   const [conflicts, setConflicts] = useState(0);
-  const { value, error, reload } = useLoaded(() => readVersions(options), String(conflicts));
+  const { value, error: failure, reload } = useLoaded(() => readVersions(options), String(conflicts));
   const [dropsTtl, setDropsTtl] = useState(false);
   const title = isEditable ? `Back to revision ${revision}?` : `Revision ${revision}`;
   if (value === undefined) {
     return (
       <Dialog title={title} close={close}>
-        {error === undefined ? <Waiting /> : <Problem error={error} retry={reload} />}
+        {failure === undefined ? <Waiting /> : <Problem error={failure} retry={reload} />}
       </Dialog>
     );
   }
@@ -53,11 +53,11 @@ export function RevertDialog(options: Options): VNode | null {
   const perform = async (): Promise<void> => {
     try {
       await (isLasting ? writeOver(session, name, after, present) : revertOver(session, name, revision, present));
-    } catch (cause) {
-      if (!isConflict(cause)) throw cause;
+    } catch (error) {
+      if (!isConflict(error)) throw error;
       setConflicts(conflicts + 1);
       throw new Error("This key has changed in the meantime, so it was not put back. Check the new comparison.", {
-        cause,
+        cause: error,
       });
     }
     done();

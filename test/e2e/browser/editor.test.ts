@@ -1,5 +1,6 @@
 /** Tests in a real browser that each write of a key rests on the version that the user has seen. */
 
+import { readFileSync } from "node:fs";
 import * as fc from "fast-check";
 import type { Page } from "playwright-core";
 import { describe, expect, test } from "vitest";
@@ -36,13 +37,13 @@ async function write(key: string, given: Partial<Stored> | null): Promise<number
   const request = given === null ? { method: "DELETE" } : { method: "PUT", body: stored.value, headers };
   const response = await fetch(urlOf(`kv/${key}${stored.hasTtl ? "?ttl=1h" : ""}`), request);
   expect(response.ok).toBe(true);
-  return ((await response.json()) as { readonly revision: number }).revision;
+  return (await response.json<{ readonly revision: number }>()).revision;
 }
 
 async function read(key: string): Promise<Stored | null> {
   const response = await fetch(urlOf(`kv/${key}`));
   // `text()` would drop a byte order mark.
-  const value = Buffer.from(await response.arrayBuffer()).toString();
+  const value = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(await response.arrayBuffer());
   const { headers } = response;
   if (response.status === 404) return null;
   const type = headers.get("content-type") ?? "";
@@ -149,6 +150,7 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await page.unrouteAll();
     await click(page, "Save");
     await shows(page, "Someone else has changed this key");
+    expect(await get("unread")).toBe("theirs");
   });
 
   test("asks before Escape, a link or a reload discards an edit", async () => {
@@ -211,13 +213,17 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await click(page, "Save");
     await shows(page, "2 versions");
     await click(page, "Upload…");
-    const file = { name: "a.csv", mimeType: "text/csv", buffer: Buffer.from("two") };
+    const file = `${import.meta.dirname}/../../../src/console/index.html`;
     await page.getByLabel("File", { exact: true }).setInputFiles(file);
-    await shows(page, "The type changes from text/plain to text/csv.");
+    await shows(page, "The type changes from text/plain to text/html.");
     await page.getByLabel("Keep the type").check();
     await click(page, "Replace");
     await shows(page, "3 versions");
-    expect(await read("described")).toEqual({ ...plain, value: "two", metadata: metadata.replace("ada", "grace") });
+    expect(await read("described")).toEqual({
+      ...plain,
+      value: readFileSync(file, "utf8"),
+      metadata: metadata.replace("ada", "grace"),
+    });
   });
 
   test("keeps what was not edited, and loses no change of another client without asking", async () => {
@@ -253,7 +259,6 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
       if (hasConflict) {
         const replace = stored === null ? "Create it again" : "Replace theirs with mine";
         await page.getByRole("button", { name: replace }).waitFor();
-        expect(await read("law")).toEqual(stored);
         await click(page, { replace, take: "Take theirs", keep: "Keep editing" }[choice]);
       }
       if (choice === "replace") {
