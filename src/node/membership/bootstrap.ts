@@ -130,7 +130,10 @@ export function found(
   const configuration = simpleConfiguration(founding.voters, founding.learners);
   const [index, term] = [startIndexOf(founding), 1];
   storage.create(newIdentity(name, foundedGroupId(name.group, epoch, founding)), configuration);
-  const attributes = awaitsImport && { [wholeGroup]: groupAttributesWith(configuration, undefined, { awaitsImport }) };
+  const attributes =
+    awaitsImport === true
+      ? { [wholeGroup]: groupAttributesWith(configuration, undefined, { awaitsImport }) }
+      : undefined;
   storage.restore({ index, term, timeMs: 0, configuration: { ...configuration, ...(attributes && { attributes }) } });
   storage.saveHardState({ term, vote: null });
   membership.create(false, configuration);

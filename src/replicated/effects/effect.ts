@@ -119,7 +119,8 @@ export function requireBindings(effect: Effect, env: object): void {
     .map((kind) => Reflect.get(effect, kind) as unknown)
     .find(Boolean);
   if (typeof binding === "string" && !(binding in env)) throw new TypeError(`The Worker has no binding ${binding}.`);
-  for (const [header, name] of Object.entries(("fetch" in effect && effect.secretHeaders) || {})) {
+  if (!("fetch" in effect)) return;
+  for (const [header, name] of Object.entries(effect.secretHeaders ?? {})) {
     if (typeof name === "string" && typeof Reflect.get(env, name) === "string") continue;
     throw new TypeError(
       `The Worker has no secret with the name in secretHeaders["${header}"]. Pass the name, such as "PAY_KEY", not the value.`,
@@ -141,12 +142,7 @@ function requireCall(effect: ServiceEffect | ObjectEffect): void {
 
 /** A request that can never be built would delay all later effects for its host. */
 function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeaders = {}, body }: FetchEffect): void {
-  if (
-    typeof body === "object" &&
-    body !== null &&
-    !ArrayBuffer.isView(body) &&
-    !((body as object) instanceof ArrayBuffer)
-  ) {
+  if (Object(body) === body && !ArrayBuffer.isView(body) && !((body as unknown) instanceof ArrayBuffer)) {
     throw new TypeError("The body of an effect must be a string or bytes. For JSON, pass JSON.stringify(value).");
   }
   const [invalid] = Object.entries(headers).find(([, value]) => !["string", "number"].includes(typeof value)) ?? [];

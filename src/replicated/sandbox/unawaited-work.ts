@@ -94,7 +94,8 @@ export class UnawaitedWork {
   private readonly noteRejection = (event: Event): void => {
     const { type, promise } = event as PromiseRejectionEvent;
     if (type === "rejectionhandled") this.rejections?.delete(promise);
-    else if (asyncHooks === undefined || this.isOwnCode())
+    else if (asyncHooks === undefined || this.isOwnCode()) {
       this.rejections?.set(promise, (event as PromiseRejectionEvent).reason);
+    }
   };
 }

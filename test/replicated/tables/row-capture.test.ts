@@ -792,7 +792,7 @@ test("a method can make sure of definitions that exist, and of no others", () =>
   ];
   const run = (count: number) => node.apply(write("run", ...steps.slice(0, count).map((step) => `CREATE ${step}`)));
   expect(run(2)).toMatchObject({ value: ["done", "done"] });
-  expect(run(3)).toMatchObject({ kind: "threw", error: { message: expect.stringContaining("onCreate()") } });
+  expect(run(3)).toMatchObject({ kind: "threw", error: { message: expect.stringContaining("onCreate()") as unknown } });
 });
 
 test("an alias does not pass for the column whose default an insert of many rows draws", () => {

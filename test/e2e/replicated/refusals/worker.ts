@@ -93,8 +93,8 @@ export class Subject extends Replicated<Env> {
     this.schedule(undefined as never, "count");
   }
 
-  note(_: unknown): number {
-    this.sql.exec("INSERT INTO notes VALUES ('note')");
+  note(value: unknown = null): number {
+    this.sql.exec("INSERT INTO notes VALUES (?)", JSON.stringify(value));
     return this.count();
   }
 
@@ -178,10 +178,8 @@ export default {
   async fetch(request: Request, env: Record<string, DurableObjectNamespace<Subject>>): Promise<Response> {
     const [binding, name, method, ...args] = await request.json<[string, string, "count", ...[]]>();
     const options = JSON.parse(new URL(request.url).searchParams.get("options") ?? "{}") as object;
-    const call = async () =>
-      await replicas(env[binding]!)
-        .get(name, { timeoutMs: 30_000, ...options })
-        [method](...args);
+    const stub = () => replicas(env[binding]!).get(name, { timeoutMs: 30_000, ...options });
+    const call = async () => await stub()[method](...args);
     return Response.json((await call().catch(String)) ?? null);
   },
 };
