@@ -194,7 +194,7 @@ function cellsOf(node: NodeState, state: GroupState | ObjectState): ComponentChi
   const role = isLeader ? "leader" : member === "learner" ? "learner" : voter;
   return [
     id,
-    <span class={`badge ${isLeader ? "leader" : ""}`}>
+    <span class={`badge ${isLeader && reachable ? "leader" : ""}`}>
       {reachable ? (node.standing === "fenced" ? "storage lost" : role) : down}
     </span>,
     <span class="whole">{region ?? "–"}</span>,

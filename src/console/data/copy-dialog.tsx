@@ -9,6 +9,7 @@ import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
 import { copyFolder, findTaken, isInside, newPrefixOf, type TakenChoice } from "./copying.ts";
 import { bytesOfName, shownName } from "./names.ts";
+import { countFolder } from "./store.ts";
 
 interface Options {
   readonly session: Session;
@@ -70,6 +71,8 @@ export function CopyFolderDialog({ session, from, moves, done, close }: Options)
       throw typeof key === "string" ? taken(`The name ${shownName(key)} is taken.`) : error;
     });
     state.isComplete = true;
+    const left = moves && existing === "skip" ? await countFolder(session, from) : 0;
+    if (left > 0) throw new Error(`${plural(left, "key")} with a taken name stayed in ${shownName(from)}.`);
   };
   return (
     <Dialog

@@ -233,7 +233,14 @@ interface DeleteOptions {
 
 function DeleteFolder({ session, prefix, close, done }: DeleteOptions): VNode | null {
   const count = useLoaded(() => countFolder(session, prefix), prefix);
+  const hasAskedAgain = useRef(false);
   const perform = async (): Promise<void> => {
+    // A busy folder grows all the time, so this asks only once more.
+    if (!hasAskedAgain.current && (await countFolder(session, prefix)) > (count.value ?? Infinity)) {
+      hasAskedAgain.current = true;
+      count.reload();
+      throw new Error("Keys were added in the meantime. Press Delete again to delete them too, and any that follow.");
+    }
     done(await deleteFolder(session, prefix));
   };
   return (

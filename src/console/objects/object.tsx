@@ -69,7 +69,7 @@ export function ObjectView({ session, className, object }: Options): VNode {
         </div>
         <Freshness of={loaded} why="Each reading loads the object's nodes into memory." />
         {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
-        {state !== undefined && <Facts state={state} />}
+        {state !== undefined && <Facts state={state} hasFailed={error !== undefined} />}
         <Findings findings={state?.health?.findings} replace={null} isOld={isOld} />
       </section>
       {state?.state === "present" && <Nodes state={state} choose={null} />}
@@ -78,10 +78,10 @@ export function ObjectView({ session, className, object }: Options): VNode {
   );
 }
 
-function Facts({ state }: { readonly state: ObjectState }): VNode {
+function Facts({ state, hasFailed }: { readonly state: ObjectState; readonly hasFailed: boolean }): VNode {
   const { last_backup: last, size_bytes: bytes } = state;
-  const { tone, word, detail } =
-    state.state === "present" ? headlineOf(state) : { tone: "notice", word: stateWords[state.state], detail: "" };
+  const other = { tone: "notice", word: hasFailed ? "Unknown" : stateWords[state.state], detail: "" };
+  const { tone, word, detail } = state.state === "present" && !hasFailed ? headlineOf(state) : other;
   return (
     <div class="tiles">
       <div class="tile">

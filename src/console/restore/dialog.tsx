@@ -22,12 +22,19 @@ interface Options {
 /** The last restore of this tab. It has extended its backup, so the list no longer shows the state that it took. */
 let lastRestore: { readonly group: string; readonly id: string; readonly state: State } | undefined;
 
+/** The end of a backup at this tab's first attempt to restore it. Even a refused one can extend the backup. */
+let firstAttempt: typeof lastRestore;
+
 function statesOf(group: string, backup: Backup): (readonly [State, string])[] {
   const last = lastStateOf(backup);
   const earlier = lastRestore?.group === group && lastRestore.id === backup.id ? lastRestore.state : undefined;
   const states: (readonly [State, string])[] = [[backup, `The copy of ${describeState(backup, backup.keys)}`]];
   if (earlier && earlier.revision > backup.revision && earlier.revision < last.revision) {
     states.push([earlier, `The state that you restored before, of ${describeState(earlier)}`]);
+  }
+  const end = firstAttempt?.group === group && firstAttempt.id === backup.id ? firstAttempt.state : undefined;
+  if (end && end.revision < last.revision && states.every(([{ revision }]) => revision !== end.revision)) {
+    states.push([end, `The last state before your first attempt, of ${describeState(end)}`]);
   }
   if (last.revision > backup.revision) {
     const text = `The last state, of ${describeState(last, backup.until_keys)}, with all changes since the copy, good or bad`;
@@ -57,6 +64,9 @@ export function RestoreDialog({ session, backup, close }: Options): VNode {
     const fields = JSON.stringify(request);
     if (current.current?.fields !== fields || current.current.restoration.isComplete) {
       current.current = { fields, restoration: new Restoration(session, request) };
+    }
+    if (firstAttempt?.group !== session.group || firstAttempt.id !== backup.id) {
+      firstAttempt = { group: session.group, id: backup.id, state: lastStateOf(backup) };
     }
     const restored = await current.current.restoration.run(work).catch((error: unknown) => {
       throw hasCode(error, "not_found") && state === undefined ? noSuchState(backup) : error;

@@ -3,7 +3,7 @@
 import { hasCode } from "../../client/base/errors.ts";
 import { pause } from "../../client/base/limit.ts";
 import { type ImportResult, RaftError } from "../../client/index.ts";
-import { plural } from "../../support/format.ts";
+import { formatCount, plural } from "../../support/format.ts";
 import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
 import { describeState, type Moment, type State } from "./states.ts";
@@ -135,7 +135,7 @@ export class Restoration {
     if (now === undefined) return `${into} may be partly restored.`;
     if (now === null || now.revision === this.before?.revision) return "No key has changed.";
     const keys = `${plural(now.keys, "key")}${only === "" ? "" : " with this prefix"}`;
-    return `${into} may be partly restored. It now has ${keys}, and had ${this.before?.keys ?? 0}.`;
+    return `${into} may be partly restored. It now has ${keys}, and had ${formatCount(this.before?.keys ?? 0)}.`;
   }
 
   /** Asks the group itself, because the directory may not list one whose first restore was interrupted. */

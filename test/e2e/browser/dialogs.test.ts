@@ -102,6 +102,48 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     expect(await valuesOf("taken", "b/")).toEqual({ ...many("b/", 259), "b/259": "mine", "b/other": "mine" });
   });
 
+  test("a renaming names the keys that stayed, and a deletion asks again if its folder has grown", async () => {
+    await fill("stayed", { "m/b": "1", "n/b": "2" });
+    const page = await open("#/data?group=stayed&prefix=m/");
+    await click(page, "Rename all…");
+    await page.getByLabel("New prefix").fill("n/");
+    await click(page, "Rename");
+    await page.getByLabel("Keep the key that has it").check();
+    await click(page, "Rename");
+    await says(page, "1 key with a taken name stayed in m/.");
+    await page.keyboard.press("Escape");
+    await page.waitForURL(/prefix=n%2F/);
+
+    await click(page, "Delete all…");
+    await says(page, "1 key that begins with");
+    await fill("stayed", { "n/c": "3" });
+    await click(page, "Delete");
+    await says(page, "2 keys that begin with");
+    expect(await count("stayed", "n/")).toBe(2);
+    await click(page, "Delete");
+    await expect.poll(() => valuesOf("stayed"), patience).toEqual({ "m/b": "1" });
+  });
+
+  test("a refused restore leaves the backup's former end among the states", async () => {
+    await fill("ends", { a: "old" });
+    await adminOf("ends").createBackup();
+    await fill("ends", { a: "good" });
+    await adminOf("ends").createBackup();
+    await fill("ends", { a: "spoiled", b: "spoiled" });
+    const page = await openRestore("ends");
+    await page.getByLabel("Another time or revision").check();
+    await page.getByLabel("As of").fill("99999");
+    await click(page, "Restore");
+    await says(page, "This backup does not have that state.");
+    await page.keyboard.press("Escape");
+    await page.getByRole("cell", { name: "2", exact: true }).waitFor();
+    await page.getByRole("button", { name: "Restore…" }).click();
+    await page.getByLabel("The last state before your first attempt").check();
+    await click(page, "Restore");
+    await page.waitForURL(/data\?group=ends-restored/);
+    expect(await valuesOf("ends-restored")).toEqual({ a: "good" });
+  });
+
   test("a deletion says that it can't be stopped, stays open, and asks before the page is left", async () => {
     await fill("default", { "gone/a": "1", "gone/b": "2" });
     const page = await open("#/data?prefix=gone/");

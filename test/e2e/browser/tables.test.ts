@@ -105,6 +105,10 @@ test.skipIf(browserPath === undefined)(
     page.on("pageerror", ({ message }) => errors.push(message));
     await page.goto(`${cluster.url.href}#/objects?class=SHOP&name=acme`);
     await page.getByText(/Not updated since .* Each reading loads/).waitFor();
+    await page.route(/\/v1\/objects\//, (route) => route.abort());
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.getByText("Unknown", { exact: true }).waitFor();
+    await page.unrouteAll();
     await page.getByRole("link", { name: "Tables" }).click();
     await page.getByRole("link", { name: "orders" }).waitFor();
     await page.getByRole("link", { name: "orders" }).click();
