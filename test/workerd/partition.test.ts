@@ -40,6 +40,8 @@ describe("a leader that is cut off", () => {
   test("hazard-32 reports a command that times out as ambiguous, and may still commit it", async () => {
     const group = new TestGroup();
     const leader = await group.leader();
+    // A new group holds its first write until it knows that it has not lost its data.
+    await group.put(leader.id, "first", "write");
     // The leader is isolated for less than an election timeout.
     group.isolate(leader.id);
     const outcome = await group.put(leader.id, "key", "late", 20);

@@ -57,6 +57,7 @@ const otherCommands = {
     "restore --abandon",
   ],
   "reads tables, which the store does not show": ["tables", "rows", "dump"],
+  "is for objects that have pending effects (backups/restore-laws.test.ts)": ["restore --effects"],
   "uses keys of its own": ["bench", "check"],
   "acts on this machine": ["init", "add", "dev", "grpc-proxy", "login", "logout", "completion", "complete"],
   "selects another source for the same path": [
