@@ -13,7 +13,7 @@ export interface ReplicaOptions {
   /**
    * Makes this the stub of one call, which you can repeat within a day: it takes effect once, and each repetition gets the
    * first result. Another method or other arguments get `idempotency_key_reused`. A method that throws leaves the key
-   * unused, and the methods in `static reads` ignore it. Null is no key. A class from `replicate()` takes none.
+   * unused, and the methods in `static reads` ignore it. Null counts as absent. A class from `replicate()` refuses a key.
    */
   readonly key?: string | null | undefined;
   /**
