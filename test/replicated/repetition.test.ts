@@ -135,6 +135,9 @@ test("a node with wrong code for a migration gets the tables of a leader with me
   const [mended, wrong] = [deployed(followerOf(old), new Notes()), deployed(old, new WrongNotes())];
   wrong.apply(wrong.machine.timerCommand(), {}, [mended]);
   expect(wrong.apply(write("add", "b"), {}, [mended])).toMatchObject({ kind: "threw" });
+  // A follower would wake its group forever, so the timer for the retry begins when it leads.
+  expect(mended.machine.nextTimerMs()).toBeNull();
+  Object.assign(mended.object, { leads: () => true });
   expect(mended.machine.nextTimerMs()).not.toBeNull();
   mended.apply(mended.machine.timerCommand(), { timeMs: 1000 }, [wrong]);
   expect(wrong.state).toEqual(mended.state);
