@@ -2,12 +2,12 @@
 
 import { compileFunction } from "node:vm";
 import { build } from "esbuild";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { projectPath } from "./support/source-tree.ts";
 
 const whole = 'export * from "durable-raft"; export * from "durable-raft/client";';
 
-async function bundle(contents: string): Promise<{ script: string; folders: Set<string> }> {
+async function bundle(contents: string): Promise<{ script: string; paths: string[] }> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,
     stdin: { contents, resolveDir: projectPath },
@@ -20,23 +20,46 @@ async function bundle(contents: string): Promise<{ script: string; folders: Set<
   });
   const inputs = Object.values(metafile.outputs).flatMap((output) => Object.entries(output.inputs));
   const paths = inputs.filter(([, { bytesInOutput }]) => bytesInOutput > 0).map(([path]) => path);
-  return { script: outputFiles[0]?.text ?? "", folders: new Set(paths.map((path) => path.split("/", 2).join("/"))) };
+  return { script: outputFiles[0]?.text ?? "", paths };
 }
 
-test("a Worker that uses only the binding bundles neither etcd's API, backups nor replicated classes", async () => {
-  const optional = ["src/etcd", "src/backup", "src/replicated", "node_modules/jose"];
-  const all = await bundle(whole);
-  expect(optional.filter((folder) => all.folders.has(folder))).toEqual(optional);
-  const { folders } = await bundle(`
-    import { connect } from "durable-raft/client";
-    export { KeyValueNode, Raft } from "durable-raft";
-    export default { fetch: async (_, env) => Response.json(await connect(env.RAFT).get("key")) };`);
-  expect(optional.filter((folder) => folders.has(folder))).toEqual([]);
+const usesBinding = `
+  import { connect } from "durable-raft/client";
+  export { KeyValueNode, Raft } from "durable-raft";
+  export default { fetch: async (_, env) => Response.json(await connect(env.RAFT).get("key")) };`;
+
+test.each([
+  [
+    "only the binding",
+    ["src/etcd/", "src/backup/", "src/replicated/", "src/api/openapi/", "node_modules/jose/"],
+    usesBinding,
+  ],
+])("a Worker that uses %s bundles nothing of %j", async (_, unused, worker) => {
+  const [all, own] = await Promise.all([bundle(whole), bundle(worker)]);
+  expect(unused.filter((start) => !all.paths.some((path) => path.startsWith(start)))).toEqual([]);
+  expect(own.paths.filter((path) => unused.some((start) => path.startsWith(start)))).toEqual([]);
+});
+
+function load(script: string, globals: Readonly<Record<string, unknown>>): void {
+  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object, env: {} };
+  const run = compileFunction(script, ["module", "require", ...Object.keys(globals)]);
+  run.call(undefined, {}, () => platform, ...Object.values(globals));
+}
+
+const createsApp = `${whole} import { createApp } from "durable-raft"; createApp();`;
+
+test("the OpenAPI document is not built while the script loads", async () => {
+  const { script } = await bundle(createsApp);
+  const marked = script.replace('summary: "Reads one key."', "summary: onBuild()");
+  expect(marked.length).not.toBe(script.length);
+  const onBuild = vi.fn<() => void>();
+  load(marked, { onBuild });
+  expect(onBuild).not.toHaveBeenCalled();
 });
 
 // For the stack trace of such an error, V8 parses the whole script again (workerd 1.20261217).
 test("no error is constructed while the script loads", async () => {
-  const { script } = await bundle(`${whole} import { createApp } from "durable-raft"; createApp();`);
+  const { script } = await bundle(createsApp);
   const messages: unknown[] = [];
   class Recorded extends Error {
     constructor(message?: string) {
@@ -45,8 +68,6 @@ test("no error is constructed while the script loads", async () => {
     }
   }
   const errors = ["Error", "TypeError", "RangeError", "SyntaxError", "DOMException"];
-  const load = compileFunction(`${script}; new Error("loaded");`, ["module", "require", ...errors]);
-  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object, env: {} };
-  load.call(undefined, {}, () => platform, ...errors.map(() => Recorded));
+  load(`${script}; new Error("loaded");`, Object.fromEntries(errors.map((name) => [name, Recorded])));
   expect(messages).toEqual(["loaded"]);
 });

@@ -1,6 +1,6 @@
 /** Implements the RPC method `watch` of the entrypoint `Raft`, by which another Worker follows the changes of keys. */
 
-import { spanFields } from "../api/openapi/txn.ts";
+import { spanFields } from "../api/accepted.ts";
 import { RpcTarget } from "cloudflare:workers";
 import type { Fields } from "../api/body/json-fields.ts";
 import { ApiError } from "../cluster/base/errors.ts";

@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { operations } from "../../src/api/openapi/document.ts";
-import { fieldNames, queryOf } from "../../src/api/openapi/schema.ts";
+import { describeOperations } from "../../src/api/openapi/document.ts";
+import { queryOf } from "../../src/api/openapi/schema.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { unknownNames } from "../support/unknown-names.ts";
@@ -26,7 +26,7 @@ async function refusalOf(method: string, path: string, body?: string): Promise<s
 }
 
 // A probe may add parameters to `/healthz`.
-describe.each(operations.filter(({ path }) => path !== "/healthz"))("$method $path", (operation) => {
+describe.each(describeOperations().filter(({ path }) => path !== "/healthz"))("$method $path", (operation) => {
   const { method, body, resource } = operation;
   const revert = operation.id === "revertKey" ? "revert=1" : "";
   const path = `${resource.scope === "root" ? "" : "/v1"}${operation.path.replaceAll(/\{(?!token)\w+\}/g, "7")}?${revert}`;
@@ -44,7 +44,7 @@ describe.each(operations.filter(({ path }) => path !== "/healthz"))("$method $pa
   // In Node, a GET can't have a body. Other bodies than JSON are values or lines.
   if (method === "GET" || (body !== undefined && json === undefined)) return;
   test("refuses an unknown field of a body", async () => {
-    const law = fc.asyncProperty(unknownNames(fieldNames(json?.schema ?? {})), async (name) => {
+    const law = fc.asyncProperty(unknownNames(Object.keys(json?.schema["properties"] ?? {})), async (name) => {
       expect(await refusalOf(method, path, JSON.stringify({ [name]: 1 }))).toContain(name);
     });
     await fc.assert(law, { numRuns: 8 });

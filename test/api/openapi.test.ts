@@ -2,10 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
-import { operations, resources } from "../../src/api/openapi/document.ts";
-import { queryOf } from "../../src/api/openapi/schema.ts";
+import * as accepted from "../../src/api/accepted.ts";
+import { describeOperations } from "../../src/api/openapi/document.ts";
+import { queryOf, type Schema } from "../../src/api/openapi/schema.ts";
 import { type ErrorBody, TestClient } from "./client.ts";
 
+const operations = describeOperations();
+const resources = [...new Set(operations.map(({ resource }) => resource))];
 const groups = ["/v1", "/v1/groups/g1"];
 const bases = { root: [""], group: groups, both: ["", ...groups] } as const;
 
@@ -48,11 +51,11 @@ describe("the addresses", () => {
   });
 
   test("take the parameters that are described, and no others", async () => {
-    const accepted: Record<string, readonly string[]> = {};
+    const taken: Record<string, readonly string[]> = {};
     for (const one of described.filter(({ operation }) => operation.query !== null)) {
       const response = await new TestClient().send(one.method, `${one.path}?no-such=1`);
       const { error } = await response.json<ErrorBody>();
-      accepted[nameOf(one)] = / This path takes (.*)\.$/.exec(error.message)?.[1]?.split(", ").toSorted() ?? [
+      taken[nameOf(one)] = / This path takes (.*)\.$/.exec(error.message)?.[1]?.split(", ").toSorted() ?? [
         error.message,
       ];
     }
@@ -60,7 +63,43 @@ describe("the addresses", () => {
       const names = Object.keys(queryOf(one.operation));
       return names.length === 0 ? [] : [[nameOf(one), names.toSorted()] as const];
     });
-    expect(accepted).toEqual(Object.fromEntries(expected));
+    expect(taken).toEqual(Object.fromEntries(expected));
+  });
+});
+
+describe("the names that the API accepts", () => {
+  test("are the described parameters and bodies", () => {
+    const expected = operations.map((one) => {
+      const inputs = { known: Object.keys(queryOf(one)), hasBody: one.body !== undefined };
+      return [nameOf(one).replaceAll(/\{\w+\}/g, "*"), inputs];
+    });
+    const listed = Object.keys(accepted.inputsOfRoutes).map((route) => {
+      const [method = "", path = ""] = route.split(" ");
+      return [route, accepted.inputsOf(method, path)];
+    });
+    expect(Object.fromEntries(listed)).toEqual(Object.fromEntries(expected));
+  });
+
+  const schemas = Object.assign({}, ...resources.map((resource) => resource.schemas)) as Record<string, Schema>;
+  const fieldsOf = (schema: Schema = {}): Record<string, Schema> =>
+    typeof schema["$ref"] === "string"
+      ? fieldsOf(schemas[schema["$ref"].replace(/.*\//, "")])
+      : (schema["properties"] as Record<string, Schema>);
+  const bodyOf = (route: string): Schema | undefined =>
+    operations.find((one) => nameOf(one) === route)?.body?.content["application/json"]?.schema;
+  const choicesOf = (name: string) => schemas[name]?.["anyOf"] as Schema[];
+  const kinds = Object.assign({}, ...choicesOf("Operation").map(fieldsOf)) as Record<string, Schema>;
+
+  test.each([
+    ...Object.entries(accepted.operationFields).map(
+      ([kind, names]) => [kind, names, kinds[kind] ?? schemas["Compare"]] as const,
+    ),
+    ["a key", accepted.keyFields, choicesOf("KeyName")[1]],
+    ["a move", accepted.moveFields, bodyOf("POST /move")],
+    ["a token", accepted.rightsFields, bodyOf("POST /v1/tokens")],
+    ["quotas", accepted.quotaFields, fieldsOf(bodyOf("POST /v1/tokens"))["quotas"]],
+  ])("are the described fields of %s", (_, names, schema) => {
+    expect(names.toSorted()).toEqual(Object.keys(fieldsOf(schema)).toSorted());
   });
 });
 

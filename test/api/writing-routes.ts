@@ -1,6 +1,6 @@
 /** Sample requests for each route that can write, in the HTTP API and in etcd's. */
 
-import { operations as documented } from "../../src/api/openapi/document.ts";
+import { describeOperations } from "../../src/api/openapi/document.ts";
 import { memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
@@ -176,7 +176,7 @@ const otherMethods: readonly string[] = [
   "auth/disable",
 ];
 
-const writingIds = documented.flatMap(({ method, id }) => (method === "GET" ? [] : id));
+const writingIds = describeOperations().flatMap(({ method, id }) => (method === "GET" ? [] : id));
 
 /** The routes that this file does not know yet. */
 export const unsampled: readonly string[] = [

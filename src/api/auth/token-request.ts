@@ -11,7 +11,7 @@ import type { StoredToken, TokenRecord } from "../../cluster/system/tokens/token
 import { isIdentifier } from "../../env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
 import { Fields } from "../body/json-fields.ts";
-import { quotaFields, rightsFields } from "../openapi/administration.ts";
+import { quotaFields, rightsFields } from "../accepted.ts";
 import { lifetimeOf } from "../parse.ts";
 
 export type Rights = Pick<TokenRecord, "name" | "role" | "groups" | "prefixes" | "expiresAtMs" | "quotas">;

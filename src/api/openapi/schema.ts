@@ -27,7 +27,7 @@ export interface OperationDescription {
   readonly id: string;
   readonly summary: string;
   readonly description?: string;
-  /** The query parameters besides `timeout`. Null if there is no `timeout` either. The route refuses all others. */
+  /** The query parameters besides `timeout`. Null if there is no `timeout` either. `accepted.ts` lists the same names. */
   readonly query?: ParameterSchemas | null;
   readonly headers?: ParameterSchemas;
   readonly body?: Body;
@@ -72,11 +72,6 @@ export function objectOf(fields: Schemas): Schema {
   const properties = Object.entries(fields).map(([name, field]) => [name.replace("?", ""), schemaOf(field)] as const);
   const required = Object.keys(fields).filter((name) => !name.endsWith("?"));
   return { type: "object", properties: Object.fromEntries(properties), ...(required.length > 0 && { required }) };
-}
-
-/** The names of an object's fields. Its route refuses all others. */
-export function fieldNames(object: Schema): readonly string[] {
-  return Object.keys(object["properties"] ?? {});
 }
 
 /** Makes all of these fields optional. */

@@ -16,7 +16,7 @@ import { readJsonBody } from "../body/json-body.ts";
 import { Fields, type Wording } from "../body/json-fields.ts";
 import { memoryOf, type RequestMemory } from "../body/request-memory.ts";
 import { idempotencyOf } from "../headers.ts";
-import { moveFields } from "../openapi/kv.ts";
+import { moveFields } from "../accepted.ts";
 import { readKey } from "../operations.ts";
 import { decodeCursor, encodeCursor } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";

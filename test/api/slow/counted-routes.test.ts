@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { operations } from "../../../src/api/openapi/document.ts";
+import { describeOperations } from "../../../src/api/openapi/document.ts";
 import { systemGroup } from "../../../src/env.ts";
 import { faults } from "../../cluster/faults.ts";
 import { TestWorker } from "../../cluster/test-worker.ts";
@@ -28,7 +28,7 @@ test.each([
   onTestFinished(() => digest.mockRestore());
   onTestFinished(() => timeout.mockRestore());
   const [wrong, waited] = [new Set<string>(), new Set<string>()];
-  for (const { method, path } of operations) {
+  for (const { method, path } of describeOperations()) {
     const [budget, worker, route] = [useBudget(), new TestWorker(), `${method} ${path}`];
     for (const group of [worker.group, worker.nodes.group(systemGroup)]) group.fail(faults.hanging);
     const url = path.replace(/^(?:\/v1)?/, "/v1").replaceAll(/\{\w+\}/g, "1");

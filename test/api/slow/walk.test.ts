@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { operations } from "../../../src/api/openapi/document.ts";
+import { describeOperations } from "../../../src/api/openapi/document.ts";
 import { type Env, systemGroup } from "../../../src/env.ts";
 import { methods } from "../../../src/etcd/methods.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
@@ -197,15 +197,17 @@ const places: Readonly<Record<string, string>> = {
   group: "default",
 };
 
-const routes: readonly Route[] = operations.flatMap(({ id, method, path: template, resource: { scope } }): Route[] => {
-  const sample = samples[id];
-  if (sample === undefined) throw new Error(`${id} needs a sample with its required rights`);
-  const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
-  const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
-  const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
-  const isOfGroup = scope !== "root";
-  return bases.map((base) => ({ ...sample, method, path: base + full, isOfGroup }));
-});
+const routes: readonly Route[] = describeOperations().flatMap(
+  ({ id, method, path: template, resource: { scope } }): Route[] => {
+    const sample = samples[id];
+    if (sample === undefined) throw new Error(`${id} needs a sample with its required rights`);
+    const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) => places[name] ?? "x");
+    const full = path + (sample.query === undefined ? "" : `?${sample.query}`);
+    const bases = scope === "root" ? [""] : ["/v1", "/v1/groups/default"];
+    const isOfGroup = scope !== "root";
+    return bases.map((base) => ({ ...sample, method, path: base + full, isOfGroup }));
+  },
+);
 
 const etcdRoutes: readonly Route[] = [...methods.keys()].flatMap((name) => {
   const sample = etcdSamples[name];
