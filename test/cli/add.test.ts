@@ -307,12 +307,32 @@ test.each<[string[], Files]>([
   expect(listed).toEqual(needs.map((need) => expect.stringContaining(need) as string));
 });
 
-test("--yes alone keeps the names of classes, and names both ways to a faster start", async () => {
+test("--yes alone minifies but keeps the names of classes, and names both ways to a faster start", async () => {
   const folder = project({ "wrangler.toml": `${toml}[vars]\nA = 1\n` });
   expect(await add(folder)).toMatch(/start of your site matters, use --separate[^]*raftctl add --minify/);
-  expect(Object.keys(read(folder, "wrangler.toml")).join()).not.toMatch(/minify|keep_names/);
-  expect(await add(folder, { minify: true })).toMatch(/\+ minify: true\n.*\+ keep_names: false[^]*name of a class/);
+  expect(read(folder, "wrangler.toml")).toMatchObject({ minify: true, upload_source_maps: true });
+  expect(read(folder, "wrangler.toml")).not.toHaveProperty("keep_names");
+  expect(await add(folder, { minify: true })).toMatch(/\+ keep_names: false[^]*name of a class/);
   expect(read(folder, "wrangler.toml")).toMatchObject({ minify: true, keep_names: false });
+});
+
+test.each([
+  [{ minify: false }, {}],
+  [{ keep_names: false }, {}],
+  [{ env: { live: { keep_names: false } } }, {}],
+  [{ no_bundle: true }, {}],
+  [{}, { minify: false }],
+])("a project with %j is not minified with the flags %j", async (settings, flags) => {
+  const folder = project({ "wrangler.json": json(settings) });
+  await add(folder, flags);
+  expect(read(folder).minify).not.toBe(true);
+  expect(read(folder)).not.toHaveProperty("upload_source_maps");
+});
+
+test("a project keeps its choice to upload no source maps", async () => {
+  const folder = project({ "wrangler.json": json({ upload_source_maps: false }) });
+  await add(folder);
+  expect(read(folder)).toMatchObject({ minify: true, upload_source_maps: false });
 });
 
 test.each([

@@ -24,6 +24,7 @@ export function addInitCommand(program: Command): void {
     .option("--backups", "make hourly backups to an R2 bucket")
     .option("--console", "serve the console and the HTTP API at /store")
     .option("--minify", "set minify and turn off keep_names, for a faster start")
+    .option("--no-minify", "do not set minify")
     .action(async () => {
       const flags = add.optsWithGlobals<AddFlags & { readonly color: boolean }>();
       const { addStore } = await import("../init/add.ts");
