@@ -14,6 +14,8 @@ import { type KeyTags, tagBytes } from "../cluster/client/call-keys.ts";
 export interface Envelope extends KeyTags {
   /** How long the result is kept. */
   readonly keptMs: number;
+  /** Whether the result may share its row. That is format 2, which 0.9.0 would take for a plain command. */
+  readonly mayShare?: boolean;
   readonly command: Uint8Array;
   /** It comes last, where 0.9.0 ignores it. An envelope of 0.9.0 has none. */
   readonly extras?: Extras | undefined;
@@ -36,24 +38,29 @@ const seedBytes = 32;
 
 /**
  * The first bytes of each envelope. A group may also get plain commands from callers without `raftGroup`. No UTF-8 text
- * begins like this, so such commands are not taken for envelopes. The last byte is the number of the format.
+ * begins like this, so such commands are not taken for envelopes. The number of the format follows them.
  */
-const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b, 1);
+const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b);
+const formats = { ownRow: 1, sharedRow: 2 } as const;
 
 export function drawExtras(frees: boolean): Extras {
   return { seed: crypto.getRandomValues(new Uint8Array(seedBytes)), frees };
 }
 
-export function encodeEnvelope({ id, fingerprint, keptMs, command, extras }: Envelope): Uint8Array {
-  const writer = new ByteWriter(command.length + 128).raw(mark).raw(id).raw(fingerprint).u53(keptMs).bytes(command);
+export function encodeEnvelope({ id, fingerprint, keptMs, mayShare, command, extras }: Envelope): Uint8Array {
+  const writer = new ByteWriter(command.length + 128).raw(mark).u8(mayShare ? formats.sharedRow : formats.ownRow);
+  writer.raw(id).raw(fingerprint).u53(keptMs).bytes(command);
   return (extras === undefined ? writer : writer.raw(extras.seed).flag(extras.frees)).finish();
 }
 
 /** Returns undefined for a plain command. */
 export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
   if (!equalBytes(bytes.subarray(0, mark.length), mark)) return undefined;
-  const reader = new ByteReader(bytes.subarray(mark.length));
+  const format = bytes[mark.length];
+  if (format !== formats.ownRow && format !== formats.sharedRow) return undefined;
+  const reader = new ByteReader(bytes.subarray(mark.length + 1));
   return unlessMalformed(() => ({
+    mayShare: format === formats.sharedRow,
     id: reader.raw(tagBytes),
     fingerprint: reader.raw(tagBytes),
     keptMs: reader.u53(),

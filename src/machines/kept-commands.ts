@@ -7,24 +7,22 @@
  */
 
 import { equalBytes } from "../bytes/compare.ts";
-import { decodeHex, encodeHex } from "../bytes/hex.ts";
+import { encodeHex } from "../bytes/hex.ts";
 import { tagBytes } from "../cluster/client/call-keys.ts";
-import { deletedAtOnce, type KeptResults } from "../replicated/machine/kept-results.ts";
+import { deletedAtOnce, type KeptResults, rowBytes } from "../replicated/machine/kept-results.ts";
 import type { StateMachine } from "../state-machine.ts";
 import { decodeEnvelope, encodeEnvelope, type Envelope, outcomes } from "./envelope.ts";
 
 type Hooks = Required<Pick<StateMachine, "addedBytes" | "grows" | "keptResult" | "mustWait" | "sweeps">>;
 
 const maxSweeps = 256;
-/** What a result's row and its entry in the index take beside the result. */
-const rowBytes = 128;
 
 const advice =
   "Delete data with propose(command, { frees: true }). The results of earlier commands free their space when they expire";
 
 /** Returns what a repetition of the command gets, or undefined if no result is kept under its id. */
 export function earlierResult(kept: KeptResults, { id, fingerprint }: Envelope): Uint8Array | undefined {
-  const earlier = kept.find(encodeHex(id));
+  const earlier = kept.find(encodeHex(id))?.result;
   if (earlier === undefined) return undefined;
   const isSame = equalBytes(earlier.subarray(0, fingerprint.length), fingerprint);
   return isSame ? earlier.subarray(fingerprint.length) : Uint8Array.of(outcomes.reused);
@@ -36,13 +34,15 @@ export function earlierResult(kept: KeptResults, { id, fingerprint }: Envelope):
  * @param resultBytes returns about how long the next result will be
  */
 export function keepingHooks(machine: StateMachine, kept: KeptResults, resultBytes: () => number): Hooks {
-  const hasExpired = ({ id }: Envelope, timeMs: number): boolean => (kept.untilMs(encodeHex(id)) ?? timeMs) < timeMs;
+  const hasExpired = ({ id }: Envelope, timeMs: number): boolean =>
+    (kept.find(encodeHex(id))?.untilMs ?? timeMs) < timeMs;
   const deletedNext = (timeMs: number) => kept.oldest(deletedAtOnce.call, timeMs);
   return {
     mustWait(bytes, timeMs) {
       const envelope = decodeEnvelope(bytes);
       if (envelope !== undefined && hasExpired(envelope, timeMs)) {
-        if (!deletedNext(timeMs).some(({ call }) => call === encodeHex(envelope.id))) return true;
+        const row = kept.find(encodeHex(envelope.id));
+        if (!deletedNext(timeMs).some(({ name }) => name === row?.name)) return true;
       }
       return machine.mustWait?.(envelope?.command ?? bytes, timeMs) ?? false;
     },
@@ -79,6 +79,6 @@ function sweepsOf(kept: KeptResults, timeMs: number, openEntries: number): reado
   const entries = oldest.filter((result) => result !== named && result.untilMs < timeMs).length / deletedAtOnce.call;
   const count = (named.untilMs < timeMs ? Math.floor(entries) : Math.ceil(entries)) - openEntries;
   const fingerprint = new Uint8Array(tagBytes);
-  const sweep = encodeEnvelope({ id: decodeHex(named.call), fingerprint, keptMs: 0, command: new Uint8Array() });
+  const sweep = encodeEnvelope({ id: kept.idIn(named), fingerprint, keptMs: 0, command: new Uint8Array() });
   return Array.from({ length: Math.max(0, count) }, () => sweep);
 }

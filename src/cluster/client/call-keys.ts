@@ -5,10 +5,14 @@
  */
 
 import { sha256 } from "../../bytes/digest.ts";
+import { writesNextFormats } from "../../bytes/next-formats.ts";
 import { ApiError } from "../base/errors.ts";
 
 /** The length of an id, and of a fingerprint. */
 export const tagBytes = 16;
+/** The results of calls whose ids begin with the same bytes can share a row. */
+export const slotBytes = 4;
+const slotMs = 128;
 export const keyKeptMs = 24 * 3_600_000;
 /** The advice after a failure that leaves the outcome unknown. */
 export const repeatWithKey = "Repeat it with the same key.";
@@ -28,6 +32,13 @@ export function checkedKey(key: unknown = null): string | null {
   // UTF-8 has the same bytes for each lone surrogate, so different keys would count as one.
   if (key?.isWellFormed() === false) throw new ApiError("invalid_parameter", "The key has a lone surrogate.");
   return key;
+}
+
+/** Returns the id of a call without a key. For shared rows it begins with the time, and the other 96 bits keep it unique. */
+export function drawCallId(): Uint8Array<ArrayBuffer> {
+  const id = crypto.getRandomValues(new Uint8Array(tagBytes));
+  if (writesNextFormats()) new DataView(id.buffer).setUint32(0, Date.now() / slotMs);
+  return id;
 }
 
 export async function tagsOf(key: string, sent: Uint8Array): Promise<KeyTags> {

@@ -20,9 +20,9 @@ interface Host {
 
 /** Returns what a call with this key gets in place of a run, or undefined if the key is unused. */
 export function resultOfKey({ results, partTables }: Host, key: KeyTags, timeMs: number): Uint8Array | undefined {
-  const name = nameOfCall(key.id);
-  if ((results.untilMs(name) ?? -1) < timeMs) return undefined;
-  const reader = new ByteReader(results.find(name) as Uint8Array);
+  const kept = results.find(nameOfCall(key.id));
+  if (kept === undefined || kept.untilMs < timeMs) return undefined;
+  const reader = new ByteReader(kept.result);
   if (!equalBytes(reader.raw(tagBytes), key.fingerprint)) return encodeKeyRefusal("reused");
   // Backups have no kept results, so nothing shows whether the restored rows include the call.
   if (reader.f64() !== Math.abs(latestCopy(partTables))) return encodeKeyRefusal("restored");

@@ -12,8 +12,10 @@ import { type Change, endsDefinitions } from "../tables/recorder.ts";
 
 /** The first byte of each record. The commands that callers send begin with 1, so the two can't be confused. */
 const formatVersion = 3;
+/** The same layout, for a command whose result may share its row (`KeptResults`). 0.9.0 can't read it. */
+const sharingVersion = 4;
 /**
- * The format before this one. Its commands can still be applied. Its migrations can't, because in that format each node
+ * The format before `formatVersion`. Its commands can still be applied. Its migrations can't, because in that format each node
  * ran the code of its class itself.
  */
 const earlierVersion = 2;
@@ -52,7 +54,7 @@ export interface CommandRecord {
   /** The encoded result. */
   readonly result: Uint8Array;
   /** The call whose repetitions get the same result, and until when. Null if nothing can repeat it. */
-  readonly kept: { readonly call: string; readonly untilMs: number } | null;
+  readonly kept: { readonly call: string; readonly untilMs: number; readonly mayShare?: boolean } | null;
   readonly changes: readonly Change[];
 }
 
@@ -63,7 +65,8 @@ const wholeKinds = ["command", "migration"] as const;
 /** Returns the entries for the log, of which only a long record needs several. */
 export function encodeRecord(record: WholeRecord): readonly Uint8Array[] {
   const defines = record.changes.some(endsDefinitions);
-  const writer = begin(defines ? "defining" : record.kind);
+  const version = record.kind === "command" && record.kept?.mayShare === true ? sharingVersion : formatVersion;
+  const writer = begin(defines ? "defining" : record.kind, 256, version);
   if (record.kind === "migration") writer.u8(record.version);
   else {
     const { timeMs, result, kept } = record;
@@ -88,7 +91,7 @@ export function encodeNoMigration(): Uint8Array {
 
 /** Whether this record changes definitions, or is a piece of one that does. Reads its first bytes only. */
 export function isOfMigration([version = 0, kind = 0, of = 0]: Uint8Array): boolean {
-  if (version !== formatVersion) return false;
+  if (version !== formatVersion && version !== sharingVersion) return false;
   return (
     kinds[kind] === "migration" ||
     kinds[kind] === "defining" ||
@@ -102,8 +105,8 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   const version = reader.u8();
   const isEarlier = version === earlierVersion;
   // A node skips a malformed record. Skipping a record of a later format would lose a write, so that is another error.
-  if (version > formatVersion) throw new Error(laterFormat(`a record of version ${version}`));
-  if (version !== formatVersion && !isEarlier) throw new MalformedError("unknown version");
+  if (version > sharingVersion) throw new Error(laterFormat(`a record of version ${version}`));
+  if (version < earlierVersion) throw new MalformedError("unknown version");
   const kind = reader.choice(kinds);
   // A migration in the earlier format is ignored, and the leader runs it again.
   if (kind === "noMigration" || (kind === "migration" && isEarlier)) return { kind: "noMigration" };
@@ -113,7 +116,8 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
     return { kind, of, position: reader.u32(), count: reader.u32(), bytes: reader.raw(reader.remaining) };
   }
   const [timeMs, result] = [reader.u53(), new Uint8Array(reader.bytes())];
-  const kept = reader.flag() ? { call: reader.text(), untilMs: reader.u53() } : null;
+  const sharing = version === sharingVersion && { mayShare: true };
+  const kept = reader.flag() ? { call: reader.text(), untilMs: reader.u53(), ...sharing } : null;
   return { kind: "command", timeMs, result, kept, changes: readChanges(reader, isEarlier) };
 }
 
@@ -151,6 +155,6 @@ function readChanges(reader: ByteReader, isEarlier = false): readonly Change[] {
   });
 }
 
-function begin(kind: (typeof kinds)[number], restBytes = 256): ByteWriter {
-  return new ByteWriter(restBytes + 16).u8(formatVersion).u8(kinds.indexOf(kind));
+function begin(kind: (typeof kinds)[number], restBytes = 256, version = formatVersion): ByteWriter {
+  return new ByteWriter(restBytes + 16).u8(version).u8(kinds.indexOf(kind));
 }

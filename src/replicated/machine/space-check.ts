@@ -48,6 +48,7 @@ export class SpaceCheck {
   /** The size of the database before the batch and before the present command. */
   private readonly before = { batch: 0, command: 0 };
   private earlierLogBytes = 0;
+  private earlierKeptBytes = 0;
   private resultCopies = 1;
 
   constructor(object: SpaceCheck["object"]) {
@@ -64,9 +65,13 @@ export class SpaceCheck {
     if (free !== undefined) this.before.batch = this.object.storedBytes();
   }
 
-  /** @param logBytes the length of the earlier entries of the batch */
-  beginCommand(logBytes: number): void {
+  /**
+   * @param logBytes the length of the earlier entries of the batch
+   * @param keptBytes what their results are going to take, which the trial run does not store
+   */
+  beginCommand(logBytes: number, keptBytes: number): void {
     this.earlierLogBytes = logBytes;
+    this.earlierKeptBytes = keptBytes;
     this.resultCopies = 1;
     if (this.free !== undefined) this.before.command = this.object.storedBytes();
   }
@@ -100,7 +105,8 @@ export class SpaceCheck {
     const logBytes = this.earlierLogBytes + recordBytes + resultBytes;
     const enlarges = storedBytes + (isKept ? Math.max(0, resultBytes - smallBytes) : 0) > before.command;
     // A long record of changes takes space twice: in the log, and as stored pieces until its last piece has arrived.
-    const peakBytes = logBytes + Math.max(recordBytes, storedBytes + resultBytes - before.batch);
+    const peakBytes =
+      logBytes + Math.max(recordBytes, storedBytes + this.earlierKeptBytes + resultBytes - before.batch);
     // A configured limit must not keep an object from shrinking. It can even be lowered below the size.
     if (!free.isDiskLimit && (!enlarges || (isDeletion && free.toLimit < 0))) return true;
     if (!enlarges) return recordBytes <= smallBytes || peakBytes < free.toLimit;

@@ -43,7 +43,7 @@ test.each([
       toLimit: 10_000_000 - bytes,
       isDiskLimit,
     });
-    check.beginCommand(0);
+    check.beginCommand(0, 0);
     bytes += gained * 1000;
     const resultBytes = method === "scheduled" ? undefined : 0;
     expect(check.fits({ recordBytes: record * 1000, resultBytes, changes: () => changes[method] ?? [] })).toBe(fits);
