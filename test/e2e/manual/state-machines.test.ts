@@ -34,10 +34,10 @@ function withRoutes(program: string): string {
   const cases = Object.entries(routes).map(([name, text]) => `if (pathname === "/${name}") {\n${text}}`);
   return `${program.replace("export default", "const own =")}
 const worker = {
-  async fetch(request: Request, env: { COUNTER: DurableObjectNamespace; BACKUPS: R2Bucket }): Promise<Response> {
+  async fetch(request: Request, env: { COUNTER: DurableObjectNamespace; BACKUPS: R2Bucket }, ctx: ExecutionContext): Promise<Response> {
     const { pathname } = new URL(request.url);
     ${cases.join("\n")}
-    return pathname === "/" ? await own.fetch(request, env).catch((error) => new Response(String(error))) : new Response("done");
+    return pathname === "/" ? await own.fetch(request, env, ctx).catch((error) => new Response(String(error))) : new Response("done");
   },
 };
 ${mounting}`;

@@ -30,9 +30,9 @@ interface Line {
 const vars = { RAFT_LOG: { keepEntries: 8, maxEntries: 16 } };
 
 /** Plays the story with several seeds, and returns the sums. */
-export async function playStories(story: Story): Promise<Counts> {
+export async function playStories(story: Story, share = 5): Promise<Counts> {
   const all: Counts[] = [];
-  for (const seed of seeds({ share: 5, all: 200 })) all.push(await playStory(seed, story));
+  for (const seed of seeds({ share, all: 200 })) all.push(await playStory(seed, story));
   const sum = (name: keyof Counts): number => all.reduce((total, counts) => total + counts[name], 0);
   return { calls: sum("calls"), failed: sum("failed"), snapshots: sum("snapshots") };
 }
@@ -95,7 +95,7 @@ export function disturb(scene: Scene, random: Random, classes: readonly NodeClas
   const sometimes =
     (way: string, delivery: () => ReturnType<Rule>): Rule =>
     (passage) =>
-      passage.what.startsWith("/propose") && passage.way === way && random.chance(0.4) ? delivery() : null;
+      /^\/(propose|bundle)/.test(passage.what) && passage.way === way && random.chance(0.4) ? delivery() : null;
   const lost = () => ({ kind: "lost", noticedAfterMs: 30 }) as const;
   const late = () => ({ kind: "arrives", afterMs: random.between(100, 20_000), givenUpAfterMs: 50 }) as const;
   const faults = [

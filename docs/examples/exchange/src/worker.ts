@@ -23,7 +23,10 @@ app.use("/books/:symbol", async (c, next) => {
   return listing === null ? c.json({ error: "This symbol is not listed." }, 404) : await next();
 });
 
-app.get("/books/:symbol", async (c) => c.body(await raftGroup(c.env.BOOK, c.req.param("symbol")).query(), 200, json));
+app.get("/books/:symbol", async (c) => {
+  const book = raftGroup(c.env.BOOK, c.req.param("symbol"), { ctx: c.executionCtx });
+  return c.body(await book.query(), 200, json);
+});
 
 app.post("/books/:symbol", async (c) => {
   const parsed = orderSchema.safeParse(await c.req.json().catch(() => undefined));
@@ -34,7 +37,7 @@ app.post("/books/:symbol", async (c) => {
   // With this header, a trader may repeat the request after any failure.
   const given = c.req.header("Idempotency-Key");
   const key = given === undefined ? null : JSON.stringify([order.trader, given]);
-  const book = raftGroup(c.env.BOOK, c.req.param("symbol"));
+  const book = raftGroup(c.env.BOOK, c.req.param("symbol"), { ctx: c.executionCtx });
   return c.body(await book.propose(JSON.stringify(order), { key }), 200, json);
 });
 
