@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../src/client/index.ts";
-import { newestRules } from "../../../src/kv/rules.ts";
+import { writtenRules } from "../../../src/kv/rules.ts";
 import { extent } from "../../support/extent.ts";
 import { atSite } from "../moves/scene.ts";
 import { loadFormerCode, presentCode, type Site } from "../story/site.ts";
@@ -50,7 +50,7 @@ test("a new project has the newest rules without a setting, also while a member 
     const logs = ["n1", "n2"].map((id) => nodeOf(site, id));
     expect(logs.map(({ sql }) => sql.exec("SELECT 1 FROM kv_conversion").toArray().length)).toEqual([1, 1]);
     await site.connect({ token: "root" }).put("wake", "");
-    expect(nodeOf(site, site.leader()!).node?.driver.raft.log.lastRules).toBe(newestRules);
+    expect(nodeOf(site, site.leader()!).node?.driver.raft.log.lastRules).toBe(writtenRules);
   }));
 
 test.each([

@@ -122,11 +122,15 @@ export class Deduplicator {
     if (first === null || laterKeys === undefined) return [];
     const lines = [first.key, ...laterKeys].map((key) => ({ ...first, key, fingerprint: anyFingerprint }));
     const unknown = this.unknownAmong(lines);
-    const areKnown = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
-    const decided = lines.slice(0, areKnown.lastIndexOf(true) + 1);
+    const inRuns = this.table.linesInRuns(lines.map(nameOf), timeMs);
+    const haveRows = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
+    const decided = lines.slice(0, lines.findLastIndex((line, at) => haveRows[at] || inRuns.has(nameOf(line))) + 1);
     if (decided.length === 0) return [];
     const fading = this.table.fadingAmong(decided.map(nameOf), timeMs);
-    return decided.filter((line, at) => areKnown[at] === false || fading.has(nameOf(line)));
+    // A line can have both a row and a place in a run, and the one that lasts longer counts.
+    const lasts = (name: string, at: number): boolean =>
+      (haveRows[at] === true && !fading.has(name)) || inRuns.get(name)?.isFading === false;
+    return decided.filter((line, at) => !lasts(nameOf(line), at));
   }
 
   /** Remembers the keys of these lines again, without results. */
@@ -148,7 +152,8 @@ export class Deduplicator {
     const isFirst = !supports(rules, "lastingKeys");
     this.unknown.delete(nameOf(idempotency));
     if (idempotency.session === "") {
-      this.tableBy(rules).insert(idempotency, timeMs, result, !isLine);
+      const ofLine = supports(rules, "lineRuns") ? "line" : undefined;
+      this.tableBy(rules).insert(idempotency, timeMs, result, isLine ? ofLine : "client");
       return;
     }
     const keep = (keys: readonly Idempotency[]): void => this.tableBy(rules).insertKeys(keys.map(ofGroup), timeMs);

@@ -12,7 +12,7 @@ import type { Sql, SqlRow } from "../../../state-machine.ts";
 import { idempotencyWindowMs, repetitionWindowMs } from "../../limits.ts";
 import type { Idempotency } from "../../model.ts";
 import { equalBytes } from "../../../bytes/compare.ts";
-import { fitsRun, type KeyRuns, type Receipt } from "./key-runs.ts";
+import { fitsRun, type KeyRuns, type Receipt, type RunKind } from "./key-runs.ts";
 import type { Meta } from "../schema.ts";
 
 interface RememberedRow extends SqlRow {
@@ -134,19 +134,19 @@ export class IdempotencyTable {
   /**
    * Stores a command in the next slot.
    *
-   * @param mayShare whether the key may join a run. `fadingAmong` does not find the keys in runs
+   * @param runKind the kind of run that the key may join
    */
   insert(
     { key, fingerprint }: Pick<Idempotency, "key" | "fingerprint">,
     nowMs: number,
     result: Uint8Array,
-    mayShare = false,
+    runKind?: RunKind,
   ): void {
     const { sql, meta, limits } = this;
     const slot = meta.remembered % limits.commands;
     // The key replaces the slot's row, and an expired row with the same key.
     const replaced = this.release("slot = ? OR key = ?", slot, key);
-    const runs = mayShare && fitsRun(key, result) ? this.runs : undefined;
+    const runs = runKind !== undefined && fitsRun(key, result, runKind) ? this.runs : undefined;
     if (runs !== undefined && replaced > 0) sql.exec("DELETE FROM kv_remembered WHERE slot = ? OR key = ?", slot, key);
     if (runs?.add(key, slot, { timeMs: nowMs, fingerprint, result }) !== true) {
       sql.exec("INSERT OR REPLACE INTO kv_remembered VALUES (?, ?, ?, ?, ?)", slot, key, nowMs, fingerprint, result);
@@ -179,16 +179,20 @@ export class IdempotencyTable {
     meta.rememberedFrom = Math.max(meta.rememberedFrom, meta.remembered - limits.commands);
   }
 
-  /** Those of these keys that may not outlast a request: they expire meanwhile, or are among the next to be replaced. */
+  /** Those of these keys whose own rows may not outlast a request. */
   fadingAmong(keys: readonly string[], nowMs: number): ReadonlySet<string> {
-    const ring = this.limits.commands;
-    const statement = `SELECT key FROM kv_remembered WHERE key IN (SELECT value FROM json_each(?))
-      AND (time_ms <= ? OR (slot + ?) % ? < ?)`;
-    const oldMs = nowMs - idempotencyWindowMs + repetitionWindowMs;
-    const slots = keys.length + Math.floor(ring * fadingShare);
-    const bindings = [JSON.stringify(keys), oldMs, ring - (this.meta.remembered % ring), ring, slots];
-    const rows = this.sql.exec<{ key: string }>(statement, ...bindings).toArray();
-    return new Set(rows.map(({ key }) => key));
+    const statement = `SELECT key, slot, time_ms AS timeMs FROM kv_remembered
+      WHERE key IN (SELECT value FROM json_each(?))`;
+    const rows = this.sql
+      .exec<{ key: string; slot: number; timeMs: number }>(statement, JSON.stringify(keys))
+      .toArray();
+    return new Set(rows.filter((row) => this.isFading(row, keys.length, nowMs)).map(({ key }) => key));
+  }
+
+  /** Those of these keys that runs of lines have, each with whether it may not outlast a request there. */
+  linesInRuns(keys: readonly string[], nowMs: number): ReadonlyMap<string, { readonly isFading: boolean }> {
+    const known = this.runs?.linesAmong(keys).filter(({ timeMs }) => nowMs - timeMs < idempotencyWindowMs) ?? [];
+    return new Map(known.map((line) => [line.key, { isFading: this.isFading(line, keys.length, nowMs) }]));
   }
 
   /** About how many bytes the commands take. 0 while the oldest one may still be repeated. */
@@ -215,6 +219,13 @@ export class IdempotencyTable {
     sql.exec("DELETE FROM kv_remembered WHERE slot >= ? AND slot <= ?", first.slot, last.slot);
     meta.rememberedBytes -= bytes;
     meta.rememberedFrom = Math.max(meta.rememberedFrom, this.sequenceOf(last.slot) + 1);
+  }
+
+  /** Whether a key expires during a request with `count` lines, or is among the next to be replaced. */
+  private isFading({ slot, timeMs }: { slot: number; timeMs: number }, count: number, nowMs: number): boolean {
+    const ring = this.limits.commands;
+    const ahead = (slot + ring - (this.meta.remembered % ring)) % ring;
+    return timeMs <= nowMs - idempotencyWindowMs + repetitionWindowMs || ahead < count + Math.floor(ring * fadingShare);
   }
 
   private nextSlots(count: number): number[] {
