@@ -1,6 +1,7 @@
 /** `npm run bench`: measures this project beside others on this machine, and a user's own workload. */
 
 import { readFileSync, writeFileSync } from "node:fs";
+import { measureCalls } from "./bench/calls.ts";
 import { documentPath, readRatios, replaceTables } from "./bench/documented.ts";
 import { listDoubts } from "./bench/doubts.ts";
 import { measureFeeds } from "./bench/feeds.ts";
@@ -9,7 +10,6 @@ import { describeMachine, readVersions } from "./bench/machine.ts";
 import { measureMechanisms } from "./bench/mechanisms.ts";
 import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
 import { measureProcesses } from "./bench/processes.ts";
-import { measureReplicated } from "./bench/replicated.ts";
 import { ratioOf, type Run } from "./bench/result.ts";
 import { rivalVersions } from "./bench/rivals/rivals.ts";
 import { RunFile } from "./bench/run-file.ts";
@@ -28,8 +28,8 @@ cleanUpAtExit();
 if (options === null) console.log(usage);
 else if (options.mode === "turns") await measureTurns(options.turns.keys, options.only, options.turns.statePath);
 else if (options.mode === "groups") await measureGroups(options.settings.scale);
-else if (options.mode === "replicated") await measureReplicated(options);
-else if (options.mode === "start") await measureStart(options.settings.rounds);
+else if (options.mode === "calls") process.exitCode = (await measureCalls(options)) ? 0 : 1;
+else if (options.mode === "start") process.exitCode = (await measureStart(options)) ? 0 : 1;
 else if (options.mode === "processes") await measureProcesses(options);
 else if (options.mode === "feeds") process.exitCode = (await measureFeeds(options)) ? 0 : 1;
 else if (options.mode === "world") process.exitCode = (await measureWorld(options)) ? 0 : 1;
@@ -42,7 +42,7 @@ async function run(
   { settings, only, workload }: Options,
   mode: Exclude<
     Mode,
-    "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
+    "turns" | "groups" | "calls" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
   >,
 ): Promise<boolean> {
   const all = sectionsOf(mode, workload);

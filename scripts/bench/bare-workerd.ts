@@ -1,67 +1,84 @@
-/** Runs a Worker in workerd without Miniflare, whose own Workers would blur the CPU time of a start. */
+/** Runs Workers in workerd without Miniflare, whose own Workers would blur the CPU time. */
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { promisify } from "node:util";
 import { deleteFolder, newFolder } from "./scratch.ts";
 
 export interface BundledWorker {
-  readonly script: string;
+  /** The first is the main module. */
+  readonly modules: readonly Module[];
   readonly compatibilityDate: string;
   readonly compatibilityFlags: readonly string[];
   readonly variables: Readonly<Record<string, unknown>>;
+  /** The names of its object classes, by binding. */
+  readonly classes: Readonly<Record<string, string>>;
 }
 
-/** Both run the same script, and call the objects of the first. */
-const isolates = ["nodes", "caller"] as const;
+export interface Module {
+  readonly name: string;
+  /** As in workerd's configuration. */
+  readonly type: string;
+  readonly content: string | Uint8Array;
+}
 
-interface Workerd {
-  /** The CPU time of the process so far. */
+export interface Workerd {
+  /** The address of each isolate. The first one hosts the objects of all. */
+  readonly origins: readonly string[];
+  /** The CPU time of the process so far. It needs Linux. */
   readonly usedMs: () => number;
-  readonly put: (isolate: (typeof isolates)[number]) => Promise<void>;
+  readonly stop: () => Promise<void>;
 }
 
-const token = crypto.randomUUID();
+const { default: program } = createRequire(import.meta.url)("workerd") as { default: string };
 
-export async function withTwoIsolates<Result>(
-  worker: BundledWorker,
-  use: (workerd: Workerd) => Promise<Result>,
-): Promise<Result> {
+/** Returns a function that starts so many isolates of the Worker, with its objects' data in a folder. */
+export async function prepareWorkerd(worker: BundledWorker, isolates = 1): Promise<(data: string) => Promise<Workerd>> {
   const folder = newFolder();
-  writeFileSync(join(folder, "worker.js"), worker.script);
-  writeFileSync(join(folder, "config.capnp"), configOf(worker));
-  const { default: program } = createRequire(import.meta.url)("workerd") as { default: string };
-  const child = spawn(program, ["serve", "config.capnp", "--control-fd=3"], {
+  for (const [at, { content }] of worker.modules.entries()) writeFileSync(join(folder, `module-${at}`), content);
+  writeFileSync(join(folder, "config.capnp"), configOf(worker, isolates));
+  // Compiling the configuration takes longer for a larger script, and must not count for its start.
+  const options = { cwd: folder, encoding: "buffer", maxBuffer: Infinity } as const;
+  const { stdout: config } = await promisify(execFile)(program, ["compile", "config.capnp", "--config-only"], options);
+  deleteFolder(folder);
+  return async (data) => {
+    writeFileSync(join(data, "config.bin"), config);
+    return await serve(data, isolates);
+  };
+}
+
+async function serve(folder: string, isolates: number): Promise<Workerd> {
+  const child = spawn(program, ["serve", "--binary", "config.bin", "--control-fd=3"], {
     cwd: folder,
     stdio: ["ignore", "ignore", "inherit", "pipe"],
   });
   const exited = once(child, "exit");
   const kill = (): void => void child.kill("SIGKILL");
-  process.once("exit", kill);
-  try {
-    const ports = await readPorts(child.stdio[3] as Readable);
-    return await use({
-      usedMs: () => usedMs(`/proc/${child.pid}/task`),
-      put: (isolate) => put(`http://127.0.0.1:${ports.get(isolate)}/v1/kv/key`),
-    });
-  } finally {
-    process.off("exit", kill);
-    kill();
-    await exited;
-    deleteFolder(folder);
-  }
+  process.setMaxListeners(process.getMaxListeners() + 1).once("exit", kill);
+  return {
+    origins: await readOrigins(child.stdio[3] as Readable, isolates),
+    usedMs: () => usedMs(`/proc/${child.pid}/task`),
+    async stop() {
+      process.off("exit", kill).setMaxListeners(process.getMaxListeners() - 1);
+      kill();
+      await exited;
+    },
+  };
 }
 
 /** workerd reports its sockets after it has loaded all scripts. */
-async function readPorts(control: Readable): Promise<Map<string, number>> {
-  const ports = new Map<string, number>();
+async function readOrigins(control: Readable, isolates: number): Promise<string[]> {
+  const origins: string[] = [];
+  let count = 0;
   for await (const line of createInterface(control)) {
     const { socket, port } = JSON.parse(line) as { socket: string; port: number };
-    if (ports.set(socket, port).size === isolates.length) return ports;
+    origins[Number(socket)] = `http://127.0.0.1:${port}`;
+    if (++count === isolates) return origins;
   }
   throw new Error("workerd did not start");
 }
@@ -72,34 +89,32 @@ function usedMs(threadsPath: string): number {
   return threads.reduce((sum, line) => sum + Number.parseInt(line, 10) / 1e6, 0);
 }
 
-async function put(url: string): Promise<void> {
-  const response = await fetch(url, { method: "PUT", body: "value", headers: { authorization: `Bearer ${token}` } });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`PUT returned ${response.status}: ${text}`);
-}
-
-function configOf({ compatibilityDate, compatibilityFlags, variables }: BundledWorker): string {
-  const bindings = Object.entries({ ...variables, API_TOKEN: token }).map(
-    ([name, value]) => `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`,
+function configOf({ modules, variables, classes, ...worker }: BundledWorker, isolates: number): string {
+  const bindings = [
+    ...Object.entries(variables).map(([name, value]) => {
+      return `(name = "${name}", json = ${JSON.stringify(JSON.stringify(value))})`;
+    }),
+    ...Object.entries(classes).map(([name, className]) => {
+      return `(name = "${name}", durableObjectNamespace = (className = "${className}", serviceName = "0"))`;
+    }),
+  ];
+  const common = `
+    modules = [${modules.map(({ name, type }, at) => `(name = "${name}", ${type} = embed "module-${at}")`).join()}],
+    compatibilityDate = "${worker.compatibilityDate}",
+    compatibilityFlags = ${JSON.stringify(worker.compatibilityFlags)},
+    bindings = [${bindings.join()}]`;
+  const namespaces = Object.values(classes).map(
+    (name) => `(className = "${name}", uniqueKey = "${name}", enableSql = true)`,
   );
-  const worker = `
-    modules = [(name = "worker.js", esModule = embed "worker.js")],
-    compatibilityDate = "${compatibilityDate}",
-    compatibilityFlags = ${JSON.stringify(compatibilityFlags)},
-    bindings = [
-      (name = "RAFT_NODE", durableObjectNamespace = (className = "KeyValueNode", serviceName = "nodes")),
-      ${bindings.join()}
-    ]`;
-  const sockets = isolates.map((name) => `(name = "${name}", address = "127.0.0.1:0", service = "${name}")`);
+  const objects = `, durableObjectNamespaces = [${namespaces.join()}], durableObjectStorage = (localDisk = "disk")`;
+  const numbers = Array.from({ length: isolates }, (_, at) => at);
   return `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
       services = [
         (name = "disk", disk = (path = ".", writable = true)),
-        (name = "caller", worker = (${worker})),
-        (name = "nodes", worker = (${worker},
-          durableObjectNamespaces = [(className = "KeyValueNode", uniqueKey = "nodes", enableSql = true)],
-          durableObjectStorage = (localDisk = "disk")))
+        (name = "internet", network = (allow = [])),
+        ${numbers.map((at) => `(name = "${at}", worker = (${common}${at === 0 ? objects : ""}))`).join()}
       ],
-      sockets = [${sockets.join()}]
+      sockets = [${numbers.map((at) => `(name = "${at}", address = "127.0.0.1:0", service = "${at}")`).join()}]
     );`;
 }

@@ -45,12 +45,14 @@ What a thousand groups cost, while they rest and when some of them wake:
   --groups         makes them, lets them rest, lists them and wakes 50 of them
   --scale N        a part of them, such as 0.1 for a trial (1)
 
-What a replicated object costs beside a plain one with the same methods, and ten thousand of them at rest:
+The CPU time, rows, requests and price of each kind of call, beside a plain object. It needs Linux:
 
-  --replicated     calls both, and then makes the many, lets them rest and wakes 50 of them
-  --only TEXT      only the "calls", or the "many"
-  --state FOLDER   keeps the many there, so that the next run continues to make them
-  --scale N        a part of them, such as 0.1 for a trial (1)
+  --calls          measures raftGroup, ClusterClient, classes, the client, batches and raftctl import
+  --only TEXT      only those with this text in their names, such as "raftGroup" or "at once"
+  --against COMMIT also measures this commit, or the clone in this folder
+  --next           also measures the stored forms that this release reads, and only the next one will write
+  --trace          also prints the statements that write or read the most rows
+  --rounds N       times them in so many rounds (5)
 
 How fast the client's watches and streams, and \`live\`, deliver to a reader, also after a pause:
 
@@ -70,9 +72,11 @@ What users in several regions wait and pay, also while a region fails, in virtua
   --against COMMIT prints each figure beside that of this commit, and fails if one is worse by more than a twentieth
   --scale N        a part of the runs, such as 0.2 for a trial (1)
 
-The CPU time of a new isolate up to its first response, beside 0.3.0. It needs Linux and the history of this repository:
+The CPU time of new isolates up to their first response. It needs Linux:
 
-  --start          measures the shipped Worker, the project of \`raftctl init\` and an application of \`raftctl add\`
+  --start          measures a store of \`raftctl init\`, an application of \`raftctl add\` and the guide's counter
+  --only TEXT      only the projects with this text in their names
+  --against COMMIT also measures this commit, or the clone in this folder
   --rounds N       in so many rounds (5)
 
 What one group can take, with a workerd for the Worker, each node and a plain object. The CPU times need Linux:
@@ -100,7 +104,7 @@ export type Mode =
   | "workload"
   | "turns"
   | "groups"
-  | "replicated"
+  | "calls"
   | "feeds"
   | "start"
   | "processes"
@@ -118,9 +122,10 @@ export interface Options {
     readonly map: "A" | "B" | "C";
     readonly commitMs: number;
     readonly keepLeader: boolean;
-    readonly trace: boolean;
-    readonly against: string | undefined;
   };
+  readonly trace: boolean;
+  readonly against: string | undefined;
+  readonly next: boolean;
 }
 
 /** Returns null to show the usage. Throws an `Error` with a message of one line if an option is invalid. */
@@ -135,7 +140,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       overload: { type: "boolean", default: false },
       turns: { type: "boolean", default: false },
       groups: { type: "boolean", default: false },
-      replicated: { type: "boolean", default: false },
+      calls: { type: "boolean", default: false },
       start: { type: "boolean", default: false },
       processes: { type: "boolean", default: false },
       feeds: { type: "boolean", default: false },
@@ -147,6 +152,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       "no-keep-leader": { type: "boolean" },
       trace: { type: "boolean" },
       against: { type: "string" },
+      next: { type: "boolean", default: false },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
       rounds: { type: "string", default: "5" },
@@ -168,7 +174,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     overload,
     turns,
     groups,
-    replicated,
+    calls,
     start,
     processes,
     feeds,
@@ -191,7 +197,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     overload,
     turns,
     groups,
-    replicated,
+    calls,
     start,
     processes,
     feeds,
@@ -203,13 +209,15 @@ export function parseOptions(words: readonly string[], token: string): Options |
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
-  if (
-    !world &&
-    (values.map ?? values.commit ?? values["no-keep-leader"] ?? values.trace ?? values.against) !== undefined
-  ) {
-    throw new Error("--map, --commit, --no-keep-leader, --trace and --against need --world");
+  if (!world && (values.map ?? values.commit ?? values["no-keep-leader"]) !== undefined) {
+    throw new Error("--map, --commit and --no-keep-leader need --world");
   }
-  if (values.trace && values.against !== undefined) throw new Error("choose one of --trace and --against");
+  if (values.against !== undefined && !(world || calls || start)) {
+    throw new Error("--against needs --world, --calls or --start");
+  }
+  if (values.trace && !(world || calls)) throw new Error("--trace needs --world or --calls");
+  if (values.next && !calls) throw new Error("--next needs --calls");
+  if (world && values.trace && values.against !== undefined) throw new Error("choose one of --trace and --against");
   if (map !== "A" && map !== "B" && map !== "C") throw new Error(`--map takes A, B or C, not ${JSON.stringify(map)}`);
   const shares = parseMix(mix);
   if (shares === undefined) throw new Error(`--mix takes operations such as put=20,get=80, not ${JSON.stringify(mix)}`);
@@ -235,9 +243,10 @@ export function parseOptions(words: readonly string[], token: string): Options |
       map,
       commitMs: parseWithin("--commit", values.commit ?? "15", 1, 1000),
       keepLeader: values["no-keep-leader"] !== true,
-      trace: values.trace === true,
-      against: values.against,
     },
+    trace: values.trace === true,
+    against: values.against,
+    next: values.next,
   };
 }
 

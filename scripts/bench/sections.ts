@@ -17,7 +17,7 @@ import { type Workload, workloadSection } from "./workload.ts";
 export function sectionsOf(
   mode: Exclude<
     Mode,
-    "turns" | "groups" | "replicated" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
+    "turns" | "groups" | "calls" | "start" | "processes" | "feeds" | "world" | "mechanisms" | "safeguards"
   >,
   workload: Workload,
 ): readonly Section[] {

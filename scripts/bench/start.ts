@@ -1,129 +1,130 @@
-/** Measures the CPU time of a new isolate up to its first response, beside that of 0.3.0. */
+/** `npm run bench -- --start`: the CPU time of new isolates up to their first response, beyond that of an empty Worker. */
 
-import { execFileSync } from "node:child_process";
-import { readFileSync, symlinkSync } from "node:fs";
+import { execSync } from "node:child_process";
+import { cpSync, existsSync, globSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "smol-toml";
-import { presets } from "../../src/config/defaults.ts";
-import type * as Init from "../../src/cli/init/wrangler-toml.ts";
-import { bundle, stopBundler } from "../../src/local/bundle.ts";
+import { setTimeout as sleep } from "node:timers/promises";
 import { projectPath } from "../lib/deployment.ts";
-import { type BundledWorker, withTwoIsolates } from "./bare-workerd.ts";
-import { newFolder } from "./scratch.ts";
+import { prepareWorkerd, type Workerd } from "./bare-workerd.ts";
+import { checkOut } from "./checkout.ts";
+import type { Options } from "./options.ts";
+import { deleteFolder, newFolder } from "./scratch.ts";
+import { bundleProject, emptyProject, plainProject, type Project, projects } from "./start-projects.ts";
 import { quantile } from "./statistics.ts";
 import { formatTable } from "./tables.ts";
 
-const release = { name: "0.3.0", commit: "05641c9" };
-const emptyScript = "export class KeyValueNode {}; export default { fetch: () => new Response() };";
+/** One hosts the nodes, the second wakes them, and the third calls them when they are awake. */
+const isolates = 3;
+/** A group goes idle within three seconds. */
+const idleMs = 4000;
 
-const stages = [
-  "load the script",
-  "load, and serve a PUT",
-  "load, and create a group",
-  "a warm PUT, with its three nodes",
-  "the first PUT, beyond a warm one",
-] as const;
-const warmPuts = 11;
+const stages = ["load two isolates", "first read", "both", "first read of a Worker alone"] as const;
 type Sample = Record<(typeof stages)[number], number>;
 
-export async function measureStart(rounds: number): Promise<void> {
-  const releasePath = checkOut(release.commit);
-  const projects = [
-    { name: "shipped Worker", now: await shipped(projectPath), before: await shipped(releasePath) },
-    { name: "project of init", now: await initialized(projectPath), before: await initialized(releasePath) },
-    { name: "application of add", now: await added(), before: undefined },
-  ];
-  await stopBundler();
-  const lines: string[][] = [];
-  for (const { name, now, before } of projects) {
-    const samples: Record<"empty" | "now" | "before", Sample | undefined>[] = [];
-    for (let round = 0; round < rounds; round++) {
-      const empty = await sample({ ...now, script: emptyScript });
-      samples.push({ empty, now: await sample(now), before: before && (await sample(before)) });
-    }
-    lines.push(
-      compare(`${name}: script`, "kB", now.script.length / 1000, (before?.script.length ?? Number.NaN) / 1000),
-    );
-    for (const stage of stages) {
-      const medianMs = (version: "now" | "before"): number => {
-        const timesMs = samples.map((round) => (round[version]?.[stage] ?? Number.NaN) - (round.empty?.[stage] ?? 0));
-        return quantile(timesMs, 0.5);
-      };
-      lines.push(compare(`${name}: ${stage}`, "ms", medianMs("now"), medianMs("before")));
-    }
+interface Contestant {
+  readonly project: Project;
+  readonly version: string;
+  readonly bytes: number;
+  readonly start: (data: string) => Promise<Workerd>;
+  /** The folder with its idle group. */
+  readonly data: string;
+  readonly samples: Sample[];
+}
+
+/** Returns false if no project has this name. */
+export async function measureStart({ only, against, settings }: Options): Promise<boolean> {
+  const chosen = projects.filter(({ name }) => name.includes(only));
+  if (chosen.length === 0) {
+    console.error(`no project has ${JSON.stringify(only)} in its name`);
+    return false;
   }
-  const title = "CPU time of a new isolate, beyond that of an empty Worker";
-  console.log(formatTable({ title, head: ["measured", "now", release.name, "ratio"], lines }));
+  const versions = Object.entries({ ...(against !== undefined && { [against]: checkOut(against) }), now: projectPath });
+  for (const [, root] of versions) build(root);
+  const empty = await enter(emptyProject, "now", projectPath);
+  const contestants = [await enter(plainProject, "now", projectPath)];
+  for (const project of chosen) for (const version of versions) contestants.push(await enter(project, ...version));
+  await Promise.all(contestants.map(createData));
+  for (let round = 0; round < settings.rounds; round++) {
+    for (const contestant of [empty, ...contestants]) contestant.samples.push(await sample(contestant));
+  }
+  report(contestants, empty);
+  return true;
 }
 
-/** `before` is NaN for a project that the release did not have. */
-function compare(name: string, unit: string, now: number, before: number): string[] {
-  const earlier = Number.isNaN(before) ? [] : [`${before.toFixed(0)} ${unit}`, (now / before).toFixed(2)];
-  return [name, `${now.toFixed(0)} ${unit}`, ...earlier];
+/** Builds a clone unless its last build is newer than its source. */
+function build(root: string): void {
+  const changedMs = (pattern: string): number =>
+    Math.max(...globSync(pattern, { cwd: root }).map((path) => statSync(join(root, path)).mtimeMs));
+  const built = join(root, "dist/raftctl.cjs");
+  if (existsSync(built) && statSync(built).mtimeMs > changedMs("{src/**,scripts/build*}")) return;
+  execSync("npm run build", { cwd: root, stdio: ["ignore", "ignore", "inherit"] });
 }
 
-function sample(worker: BundledWorker): Promise<Sample> {
-  return withTwoIsolates(worker, async ({ usedMs, put }) => {
-    const measure = async (isolate: "nodes" | "caller"): Promise<number> => {
-      const beforeMs = usedMs();
-      await put(isolate);
-      return usedMs() - beforeMs;
-    };
-    const loadMs = usedMs() / 2;
-    const createMs = await measure("nodes");
-    // The second isolate should meet nodes that have finished their own start.
-    const timesMs: number[] = [];
-    while (timesMs.length < warmPuts) timesMs.push(await measure("nodes"));
-    const [warmMs, firstMs] = [quantile(timesMs, 0.5), await measure("caller")];
-    return {
-      "load the script": loadMs,
-      "load, and serve a PUT": loadMs + firstMs,
-      "load, and create a group": loadMs + createMs,
-      "a warm PUT, with its three nodes": warmMs,
-      "the first PUT, beyond a warm one": firstMs - warmMs,
-    };
-  });
+async function enter(project: Project, version: string, root: string): Promise<Contestant> {
+  const worker = await bundleProject(project, root);
+  const bytes = worker.modules.reduce((sum, { content }) => sum + content.length, 0);
+  return { project, version, bytes, start: await prepareWorkerd(worker, isolates), data: newFolder(), samples: [] };
 }
 
-function checkOut(commit: string): string {
-  const folder = newFolder();
-  const archive = join(folder, "release.tar");
-  const paths = ["src", "docs/template", "package.json", "wrangler.toml"];
-  execFileSync("git", ["archive", "--output", archive, commit, ...paths], { cwd: projectPath });
-  execFileSync("tar", ["-xf", archive], { cwd: folder });
-  symlinkSync(join(projectPath, "node_modules"), join(folder, "node_modules"));
-  return folder;
+async function createData({ project: { method, path }, start, data }: Contestant): Promise<void> {
+  const { origins, stop } = await start(data);
+  await send(origins[0] + path, { method, body: "5" });
+  await sleep(idleMs);
+  await stop();
 }
 
-function shipped(root: string): Promise<BundledWorker> {
-  return bundleProject(root, ".", readFileSync(join(root, "wrangler.toml"), "utf8"));
-}
-
-async function initialized(root: string): Promise<BundledWorker> {
-  const { wranglerToml } = (await import(join(root, "src/cli/init/wrangler-toml.ts"))) as typeof Init;
-  const toml = wranglerToml("store", { template: "store", layout: presets.europe });
-  return await bundleProject(root, "docs/template/store", toml);
-}
-
-/** It has the two settings for the bundler that `raftctl add` offers, as the shipped Worker has. */
-function added(): Promise<BundledWorker> {
-  const toml = readFileSync(join(projectPath, "wrangler.toml"), "utf8");
-  return bundleProject(projectPath, "scripts/bench", toml, "application.ts");
-}
-
-/** Bundles with the project's settings and Wrangler's defaults. */
-async function bundleProject(root: string, folder: string, toml: string, main?: string): Promise<BundledWorker> {
-  const config = parse(toml);
-  const { script } = await bundle({
-    entryPoints: [join(root, folder, main ?? (config["main"] as string))],
-    alias: { "durable-raft": join(root, "src") },
-    minify: config["minify"] === true,
-    keepNames: config["keep_names"] !== false,
-  });
-  return {
-    script,
-    compatibilityDate: config["compatibility_date"] as string,
-    compatibilityFlags: config["compatibility_flags"] as string[],
-    variables: config["vars"] as Record<string, unknown>,
+async function sample({ project, start, data }: Contestant): Promise<Sample> {
+  const copy = newFolder();
+  cpSync(data, copy, { recursive: true });
+  const { origins, usedMs, stop } = await start(copy);
+  const timeRead = async (isolate: number): Promise<number> => {
+    const beforeMs = usedMs();
+    const text = await send(origins[isolate] + project.path);
+    if (text.trim() !== "5") throw new Error(`the ${project.name} returned ${text}`);
+    return usedMs() - beforeMs;
   };
+  const loadMs = (usedMs() * 2) / isolates;
+  const firstMs = await timeRead(1);
+  // The third isolate should meet nodes that have finished their own start.
+  for (let count = 0; count < 5; count++) await timeRead(1);
+  const aloneMs = await timeRead(2);
+  await stop();
+  deleteFolder(copy);
+  return {
+    "load two isolates": loadMs,
+    "first read": firstMs,
+    both: loadMs + firstMs,
+    "first read of a Worker alone": aloneMs,
+  };
+}
+
+async function send(url: string, init?: RequestInit): Promise<string> {
+  const response = await fetch(url, init);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${url} returned ${response.status}: ${text}`);
+  return text;
+}
+
+function report(contestants: readonly Contestant[], empty: Contestant): void {
+  const median = ({ samples }: Contestant, stage: keyof Sample): number =>
+    quantile(
+      Array.from(samples, (one) => one[stage]),
+      0.5,
+    );
+  const valuesOf = (one: Contestant): number[] => [
+    one.bytes / 1000,
+    ...stages.map((stage) => median(one, stage) - median(empty, stage)),
+  ];
+  const lines = contestants.flatMap((one, at) => {
+    const [before, values] = [contestants[at - 1], valuesOf(one)];
+    const cells = [one.version, ...values.map((value, column) => value.toFixed(column === 0 ? 0 : 1))];
+    if (before?.project !== one.project) return [[one.project.name, ...cells]];
+    const ratios = valuesOf(before).map((former, column) => ((values[column] ?? Number.NaN) / former).toFixed(2));
+    return [
+      ["", ...cells],
+      ["", "ratio", ...ratios],
+    ];
+  });
+  const head = ["project", "version", "kB", ...stages.map((stage) => `${stage}, ms`)];
+  console.log(formatTable({ title: "Start", head, lines }));
 }

@@ -1,0 +1,102 @@
+/** The ways to call the product, each as a load on a metered Worker. */
+
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Kind, MeteredWorker } from "./metered-worker.ts";
+
+export interface Load {
+  readonly name: string;
+  readonly kind: Kind;
+  /** The calls, lines or keys of a round. */
+  readonly count: number;
+  /** The name of the load that does the same with a plain object. */
+  readonly plain: string;
+  /** Creates or wakes the group, and changes nothing. */
+  readonly wake: (worker: MeteredWorker, group: string) => Promise<unknown>;
+  readonly run: (worker: MeteredWorker, group: string, count: number) => Promise<unknown>;
+}
+
+const burst = 128;
+const [singly, atOnce] = ["singly", `${burst} at once`];
+
+/** Each has its name, its Worker, its action, and the action that reads. */
+const calls: readonly (readonly [string, Kind, string, string])[] = [
+  ["plain object: write", "plain", "write", "read"],
+  ["raftGroup: command", "machine", "write", "read"],
+  ["raftGroup: command with a key", "machine", "writeWithKey", "read"],
+  ["ClusterClient: command", "machine", "propose", "query"],
+  ["Replicated: method", "class", "write", "read"],
+  ["wrapped class: method", "class", "writeWrapped", "readWrapped"],
+  ["client: put", "store", "write", "read"],
+  ["plain object: read", "plain", "read", "read"],
+  ["raftGroup: read", "machine", "read", "read"],
+  ["ClusterClient: read", "machine", "query", "query"],
+  ["Replicated: read", "class", "read", "read"],
+  ["wrapped class: read", "class", "readWrapped", "readWrapped"],
+  ["client: read", "store", "read", "read"],
+];
+
+const newKeys = {
+  kind: "store",
+  plain: `plain object: write, ${atOnce}`,
+  wake: (worker, group) => worker.send(`/read/${group}`),
+} satisfies Partial<Load>;
+
+export const loads: readonly Load[] = [
+  ...[1, burst].flatMap((width) =>
+    calls.map(([name, kind, action, read]): Load => {
+      const manner = width === 1 ? singly : atOnce;
+      return {
+        name: `${name}, ${manner}`,
+        kind,
+        count: width === 1 ? 100 : 5 * burst,
+        plain: `plain object: ${action === read ? "read" : "write"}, ${manner}`,
+        wake: (worker, group) => worker.send(`/${read}/${group}`),
+        run: (worker, group, count) => repeat(count, width, () => worker.send(`/${action}/${group}`)),
+      };
+    }),
+  ),
+  { ...newKeys, name: `batch: one of ${burst} lines`, count: 10 * burst, run: batches(() => ({})) },
+  {
+    ...newKeys,
+    name: `batch with an idempotency key: one of ${burst} lines`,
+    count: 10 * burst,
+    run: batches(() => ({ "idempotency-key": crypto.randomUUID() })),
+  },
+  { ...newKeys, name: "raftctl import: one key", count: 2000, run: importKeys },
+];
+
+/** Calls `work` so many times, at most `width` at once. */
+async function repeat(count: number, width: number, work: () => Promise<unknown>): Promise<void> {
+  let left = count;
+  const loop = async (): Promise<void> => {
+    while (left-- > 0) await work();
+  };
+  await Promise.all(Array.from({ length: width }, loop));
+}
+
+function newEntries(count: number): { key: string; value: string }[] {
+  const prefix = crypto.randomUUID();
+  return Array.from({ length: count }, (_, at) => ({ key: `${prefix}.${at}`, value: "v".repeat(100) }));
+}
+
+function linesOf(values: readonly object[]): string {
+  return values.map((value) => JSON.stringify(value)).join("\n");
+}
+
+function batches(headers: () => Record<string, string>): Load["run"] {
+  return (worker, group, count) =>
+    repeat(count / burst, 1, async () => {
+      const body = linesOf(newEntries(burst).map((put) => ({ put })));
+      const results = await worker.send(`/v1/groups/${group}/batch`, { body, headers: headers() });
+      if (results.includes('"error"')) throw new Error(`a line of a batch failed: ${results}`);
+    });
+}
+
+async function importKeys({ root, origin }: MeteredWorker, group: string, count: number): Promise<void> {
+  const words = [join(root, "src/cli/main.ts"), "--url", origin, "--group", group, "import", "-", "--format=ndjson"];
+  const imported = promisify(execFile)(process.execPath, words);
+  imported.child.stdin?.end(linesOf(newEntries(count)));
+  await imported;
+}

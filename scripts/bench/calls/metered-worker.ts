@@ -1,0 +1,101 @@
+/** Runs one of this folder's Workers in a workerd of its own, with the source of any clone. */
+
+import { join, relative, resolve } from "node:path";
+import type { Plugin } from "esbuild";
+import { Pool } from "undici";
+import { bundle } from "../../../src/local/bundle.ts";
+import { projectPath, readDeployment } from "../../lib/deployment.ts";
+import { prepareWorkerd } from "../bare-workerd.ts";
+import { deleteFolder, newFolder } from "../scratch.ts";
+import type { Counts } from "./meter.ts";
+
+const classes = {
+  plain: { COUNTER: "Counter" },
+  machine: { RAFT_NODE: "Counter" },
+  class: { COUNTER: "Counter", WRAPPED: "Wrapped" },
+  store: { RAFT_NODE: "KeyValueNode" },
+};
+
+export type Kind = keyof typeof classes;
+
+export interface Source {
+  /** The clone. */
+  readonly root: string;
+  /** Whether the nodes write the stored forms of the next release. */
+  readonly isNext?: boolean;
+}
+
+export interface MeteredWorker {
+  readonly origin: string;
+  readonly root: string;
+  /** Returns the body. Throws unless the request succeeds. */
+  readonly send: (path: string, post?: { body: string; headers: Record<string, string> }) => Promise<string>;
+  readonly count: (work: () => Promise<unknown>) => Promise<Counts>;
+  /** Moves the clock past the expiry of all kept results and idempotency keys. A group follows it only while it is idle. */
+  readonly skipDay: () => Promise<unknown>;
+  readonly usedMs: () => number;
+  readonly stop: () => Promise<void>;
+}
+
+export async function startMetered(kind: Kind, source: Source, variables: object = {}): Promise<MeteredWorker> {
+  const { compatibilityDate, compatibilityFlags, members } = readDeployment();
+  const start = await prepareWorkerd({
+    modules: [{ name: "worker.js", type: "esModule", content: await scriptOf(kind, source) }],
+    compatibilityDate,
+    compatibilityFlags,
+    classes: { ...classes[kind], METER: "Meter" },
+    // As in a new project. One of 0.9.0 had `RAFT_FORMAT`.
+    variables: {
+      RAFT_MEMBERS: members,
+      RAFT_HISTORY: { keepRevisions: 100_000 },
+      RAFT_FORMAT: "0.8",
+      RAFT_OPEN: "loopback",
+      ...variables,
+    },
+  });
+  const folder = newFolder();
+  const { origins, usedMs, stop } = await start(folder);
+  const [origin = ""] = origins;
+  const pool = new Pool(origin);
+  const send: MeteredWorker["send"] = async (path, post) => {
+    const { statusCode, body } = await pool.request({ path, method: post ? "POST" : "GET", ...post });
+    const text = await body.text();
+    if (statusCode !== 200) throw new Error(`${path} returned ${statusCode}: ${text}`);
+    return text;
+  };
+  // A node keeps the functions that it finds at its start, so the meter comes first.
+  await send("/install");
+  return {
+    origin,
+    root: source.root,
+    send,
+    usedMs,
+    async count(work) {
+      await send("/count");
+      await work();
+      return JSON.parse(await send("/finish")) as Counts;
+    },
+    skipDay: () => send(`/skip/clock/${25 * 3_600_000}`),
+    async stop() {
+      await pool.destroy();
+      await stop();
+      deleteFolder(folder);
+    },
+  };
+}
+
+async function scriptOf(kind: Kind, { root, isNext = false }: Source): Promise<string> {
+  const ownSource = join(projectPath, "src");
+  const inClone: Plugin = {
+    name: "source of the clone",
+    setup: (build) =>
+      build.onResolve({ filter: /^(?:\.\.\/)+src\// }, ({ path, resolveDir }) => ({
+        path: join(root, "src", relative(ownSource, resolve(resolveDir, path))),
+      })),
+  };
+  // The meter is first, because the library keeps the clock that it finds.
+  const contents = `import "./meter.ts"; ${isNext ? 'import "./next-formats.ts";' : ""}
+    export * from "./${kind}-worker.ts"; export { default } from "./${kind}-worker.ts";`;
+  const stdin = { contents, resolveDir: import.meta.dirname };
+  return (await bundle({ stdin, plugins: [inClone], ignoreAnnotations: true })).script;
+}
