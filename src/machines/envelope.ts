@@ -10,7 +10,7 @@ import { equalBytes } from "../bytes/compare.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 import { type KeyTags, tagBytes } from "../cluster/client/call-keys.ts";
 
-/** Without a key of its caller, a command has the tags of a random one. */
+/** Without a key of its caller, a command has a drawn id. */
 export interface Envelope extends KeyTags {
   /** How long the result is kept. */
   readonly keptMs: number;

@@ -41,8 +41,11 @@ export function drawCallId(): Uint8Array<ArrayBuffer> {
   return id;
 }
 
+export async function tagOf(content: Uint8Array | string): Promise<Uint8Array> {
+  return (await sha256(content)).subarray(0, tagBytes);
+}
+
 export async function tagsOf(key: string, sent: Uint8Array): Promise<KeyTags> {
-  const tagOf = async (content: Uint8Array | string) => (await sha256(content)).subarray(0, tagBytes);
   return { id: await tagOf(key), fingerprint: await tagOf(sent) };
 }
 
