@@ -28,7 +28,7 @@ test.each(cases)("each line takes effect once in deploys and rollbacks: %o", asy
   const other = shares ? SharingNode : released.KeyValueNode;
   await inProject({ seed, nodeClass: shares ? KeyValueNode : other }, async (world) => {
     const { random } = world;
-    const workers = [released.default, createApp()].map((app) => {
+    const workers = [shares ? createApp() : released.default, createApp()].map((app) => {
       const name = world.nameIsolate("@weur");
       return fetchFrom(world, "@weur" as Place, new Isolate(name, world.envOf(name), world.timeline, app));
     });
@@ -48,7 +48,8 @@ test.each(cases)("each line takes effect once in deploys and rollbacks: %o", asy
     let lines = 0;
     for (let round = 0; round < 8; round += 1) {
       const operations = Array.from({ length: 2 + random.below(70) }, () => ({ increment: { key: "n" } }));
-      const send = () => clients[round % 2]!.batch(operations, { idempotencyKey: `batch ${round}` });
+      const idempotencyKey = shares && round === 7 ? `${"a".repeat(24)}.lines-1` : `batch ${round}`;
+      const send = () => clients[round % 2]!.batch(operations, { idempotencyKey });
       const sending = send();
       await world.sleep(random.below(80));
       deploy(random.pick([KeyValueNode, other]), [random.pick(ids)]);
@@ -65,7 +66,9 @@ test.each(cases)("each line takes effect once in deploys and rollbacks: %o", asy
       for (const { send, results } of sent) expect(await send()).toEqual(results);
     }
     expect(await clients[0]!.getText("n")).toBe(`${lines}`);
-    const runs = "SELECT 1 FROM kv_remembered WHERE key LIKE char(10) || 'batch%'";
-    expect(world.object("default/n1").sql.exec(runs).toArray().length > 0).toBe(shares);
+    const statement = "SELECT key FROM kv_remembered WHERE key LIKE char(10) || '%/0'";
+    const runs = world.object("default/n1").sql.exec(statement).toArray();
+    const has = (name: RegExp): boolean => runs.some(({ key }) => name.test(key as string));
+    expect([has(/^\nbatch/), has(/^\n[\da-f]{64}/)]).toEqual([shares, shares]);
   });
 });
