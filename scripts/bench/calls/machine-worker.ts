@@ -29,7 +29,15 @@ interface Call {
 const timeoutMs = 60_000;
 const cluster = new ClusterClient();
 
-function group({ env, name }: Call) {
+/** 0.9.0 refuses the option `ctx`. */
+let takesContext = true;
+
+function group({ env, name, ctx }: Call) {
+  try {
+    if (takesContext) return raftGroup(env.RAFT_NODE, name, { timeoutMs, ctx });
+  } catch {
+    takesContext = false;
+  }
   return raftGroup(env.RAFT_NODE, name, { timeoutMs });
 }
 
