@@ -5,6 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 const [puts, ring] = ["kv/store/sure-puts", "kv/store/idempotency/idempotency-table"];
 const [keys, applier, proposals] = ["kv/store/idempotency/deduplicator", "node/turn/applier", "node/turn/proposals"];
 const [rows, batches, scenes] = ["kv/store/sure-puts", "node/turn/group-commit", "world/store/busy-puts"];
+const [runs, lines] = ["kv/store/idempotency/key-runs", "kv/store/idempotency/line-runs"];
 const [hub, groups, unwatched] = ["kv/watch/watch-hub", "kv/watch/delivery", "kv/watch/unwatched"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -54,4 +55,9 @@ export const guards: Readonly<Record<string, Guard>> = {
   "appends before the apply": [proposals, " || this.followsApply", "", batches, "has to be applied"],
   "pipelined streams": [proposals, "sequence.isSingle === true)", "true)", batches, "few milliseconds"],
   "full batch": [proposals, "return !isFull && ", "return ", batches, "full batch"],
+  "lines: known in a run": [keys, " || inRuns.has(nameOf(line))", "", lines, "takes effect once"],
+  "lines: fading run": [keys, "?.isFading === false", " !== undefined", lines, "takes effect once"],
+  "lines: expired in a run": [ring, "nowMs - timeMs < idempotencyWindowMs)", "timeMs >= 0)", lines, "after a day"],
+  "lines: trimmed run": [runs, " || /\\/\\d+$/.test(key)", "", lines, "a full store"],
+  "lines: restart": [runs, "& lineRunsVersion) !== 0", "& lineRunsVersion) < 0", lines, "its own request"],
 };

@@ -11,8 +11,10 @@ function fileOf(folder: string, count: number, more = (_: number): object => ({}
   return `${folder}/keys.ndjson`;
 }
 
-function valuesOf(raft: RaftClient): Promise<string[]> {
-  return Array.fromAsync(raft.list({ prefix: "" }), (entry) => entry.text());
+async function valuesOf(raft: RaftClient): Promise<string[]> {
+  const values: string[] = [];
+  for await (const entry of raft.list({ prefix: "" })) values.push(entry.text());
+  return values;
 }
 
 test("an import keeps an idempotency key for a hundred keys, and each key keeps its value and lifetime", () =>
