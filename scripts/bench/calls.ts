@@ -12,8 +12,6 @@ import type { Options } from "./options.ts";
 import { quantile } from "./statistics.ts";
 import { formatNumber, formatTable } from "./tables.ts";
 
-/** A group goes idle within three seconds. */
-const idleMs = 4000;
 /** The followers apply the last entries after the caller has its result. */
 const settleMs = 300;
 
@@ -49,8 +47,7 @@ export async function measureCalls({ only, against, next, trace, settings }: Opt
     console.error(`round ${round + 3} of ${settings.rounds + 2}`);
     for (const contestant of contestants) await (round < 0 ? count(contestant) : time(contestant));
     if (round === settings.rounds - 1) break;
-    await sleep(idleMs);
-    for (const worker of workers) await worker.skipDay();
+    await Promise.all(workers.map((worker) => worker.skipDay()));
   }
   for (const worker of workers) await worker.stop();
   report(contestants);
@@ -105,7 +102,7 @@ function report(contestants: readonly Contestant[]): void {
     return [name, version, ...numbers.map(formatNumber), `$${(1e6 * dollars).toFixed(2)}`];
   });
   const head = ["call", "version", "CPU µs", "times plain", "written, before any expiry", "written", "read"];
-  console.log(formatTable({ title: "Calls", head: [...head, "requests", "a million"], lines }));
+  console.log(formatTable({ head: [...head, "requests", "a million"], lines }));
 }
 
 function reportStatements({ load, version, counts }: Contestant): void {
@@ -117,5 +114,5 @@ function reportStatements({ load, version, counts }: Contestant): void {
       text.replaceAll(/\s+/g, " ").slice(0, 100),
     ]);
   const title = `${load.name}, ${version}`;
-  console.log(`\n${formatTable({ title, head: ["runs", "read", "written", title], lines })}`);
+  console.log(`\n${formatTable({ head: ["runs", "read", "written", title], lines })}`);
 }

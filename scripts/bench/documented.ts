@@ -13,8 +13,7 @@ const [begin, end] = ["<!-- npm run bench -- --document: begin -->", "<!-- npm r
 export function replaceTables(document: string, run: Run): string {
   const [before, , after] = split(document);
   const table = tablesOf(run).slice(0, 1).map(formatTable).join("");
-  const versions = Object.entries(run.versions).filter(([name]) => name === "workerd" || name === "etcd");
-  const setup = [run.machine, ...versions.map((version) => version.join(" "))].join(", ");
+  const setup = [run.machine, ...Object.entries(run.versions).map((version) => version.join(" "))].join(", ");
   return `${before}${begin}\n\n${table}\n\nMeasured by \`${run.command}\` on ${setup}.\n\n${end}${after}`;
 }
 

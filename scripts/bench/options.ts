@@ -6,23 +6,12 @@ import { parseMix, type Workload } from "./workload.ts";
 
 export const usage = `Measures this project on this machine. All contestants take turns in each round.
 
-  npm run bench -- [--quick | --rivals | --all | --overload] [--only TEXT] [--seconds N] [--rounds N] [--scale N]
-  npm run bench -- [--url URL] [--mix MIX] [--size BYTES] [--connections N] [--keys N] [--seconds N] [--rounds N]
-  npm run bench -- --turns [--keys N] [--only TEXT] [--state FOLDER]
-  npm run bench -- --groups [--scale N]
-  npm run bench -- --world [--only TEXT] [--map A|B|C] [--commit MS] [--no-keep-leader] [--scale N] [--trace | --against COMMIT]
+By default: writes and reads beside one plain Durable Object and a Worker alone, and beside the documented ratios.
 
-By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
-
-  --quick          the writes and the reads in less than a minute, beside the ratios in docs/internals/benchmarks.md
-  --rivals         also compared with etcd, if it is installed, and the packages antietcd and @coaty/consensus.raft
-  --document       the table of docs/internals/benchmarks.md, with etcd if it is installed, and writes it there
-  --all            everything. Continues an interrupted run of the same version.
-  --overload       more load than a group can serve, idle groups that wake together, and restarts
+  --document       the whole table of docs/internals/benchmarks.md, with etcd if it is installed, and writes it there
   --only TEXT      only the sections with this text in their names
-  --seconds N      how long each contestant is measured under each load (6)
+  --seconds N      how long each contestant is measured under each load (2, or 6 for your own workload)
   --rounds N       in so many rounds (5)
-  --scale N        a part of the documented amounts of data, such as 0.01 for a trial (1)
 
 Your own workload, on a cluster of this machine or at an address of yours:
 
@@ -33,18 +22,6 @@ Your own workload, on a cluster of this machine or at an address of yours:
   --connections N  the number of clients, each with one request at a time (32)
   --keys N         the number of keys (1000)
 
-How long others wait for requests that read, write or delete very many keys:
-
-  --turns          measures them one after another
-  --keys N         the number of these keys (150000)
-  --only TEXT      only the heavy requests with this text in their names
-  --state FOLDER   keeps the store there, so that the next run need not write its keys
-
-What a thousand groups cost, while they rest and when some of them wake:
-
-  --groups         makes them, lets them rest, lists them and wakes 50 of them
-  --scale N        a part of them, such as 0.1 for a trial (1)
-
 The CPU time, rows, requests and price of each kind of call, beside a plain object. It needs Linux:
 
   --calls          measures raftGroup, ClusterClient, classes, the client, batches and raftctl import
@@ -53,12 +30,6 @@ The CPU time, rows, requests and price of each kind of call, beside a plain obje
   --next           also measures the stored forms that this release reads, and only the next one will write
   --trace          also prints the statements that write or read the most rows
   --rounds N       times them in so many rounds (5)
-
-How fast the client's watches and streams, and \`live\`, deliver to a reader, also after a pause:
-
-  --feeds          measures each, and fails below 5 MB/s with large values
-  --only TEXT      only those with this text in their names
-  --scale N        a part of the 30 MB, such as 0.1 for a trial (1)
 
 What users in several regions wait and pay, also while a region fails, in virtual time:
 
@@ -85,39 +56,20 @@ What one group can take, with a workerd for the Worker, each node and a plain ob
   --only TEXT      only the loads with this text in their names
   --seconds N      how long each load warms up, and is then measured (6)
 
-What each mechanism for speed buys:
-
-  --mechanisms     compares the Worker with copies that each lack one of them
-  --only TEXT      only those with this text in their names
-
 What the guard, the comparison and the undo add to a busy command of your own state machine. It needs Linux:
 
   --safeguards     compares the CPU time of a counter with copies that lack them
   --rounds N       in so many rounds (5); 40 resolve a twentieth on a busy machine`;
 
-export type Mode =
-  | "requests"
-  | "quick"
-  | "document"
-  | "all"
-  | "overload"
-  | "workload"
-  | "turns"
-  | "groups"
-  | "calls"
-  | "feeds"
-  | "start"
-  | "processes"
-  | "world"
-  | "mechanisms"
-  | "safeguards";
+const flags = ["document", "calls", "start", "processes", "world", "safeguards"] as const;
+
+export type Mode = "requests" | "workload" | (typeof flags)[number];
 
 export interface Options {
   readonly mode: Mode;
   readonly settings: Settings;
   readonly only: string;
   readonly workload: Workload;
-  readonly turns: { readonly keys: number; readonly statePath: string };
   readonly world: {
     readonly map: "A" | "B" | "C";
     readonly commitMs: number;
@@ -133,18 +85,10 @@ export function parseOptions(words: readonly string[], token: string): Options |
   const { values } = parseArgs({
     args: [...words],
     options: {
-      quick: { type: "boolean", default: false },
-      rivals: { type: "boolean", default: false },
       document: { type: "boolean", default: false },
-      all: { type: "boolean", default: false },
-      overload: { type: "boolean", default: false },
-      turns: { type: "boolean", default: false },
-      groups: { type: "boolean", default: false },
       calls: { type: "boolean", default: false },
       start: { type: "boolean", default: false },
       processes: { type: "boolean", default: false },
-      feeds: { type: "boolean", default: false },
-      mechanisms: { type: "boolean", default: false },
       safeguards: { type: "boolean", default: false },
       world: { type: "boolean", default: false },
       map: { type: "string" },
@@ -162,51 +106,13 @@ export function parseOptions(words: readonly string[], token: string): Options |
       size: { type: "string" },
       connections: { type: "string" },
       keys: { type: "string" },
-      state: { type: "string", default: "" },
       help: { type: "boolean", short: "h", default: false },
     },
   });
   if (values.help) return null;
-  const {
-    quick,
-    document,
-    all,
-    overload,
-    turns,
-    groups,
-    calls,
-    start,
-    processes,
-    feeds,
-    mechanisms,
-    safeguards,
-    world,
-    map = "A",
-    rivals,
-    url,
-    mix = "put=20,get=80",
-    size,
-    connections,
-    keys,
-  } = values;
-  const isWorkload = [url, values.mix, size, connections, keys].some((value) => value !== undefined) && !turns;
-  const chosen = {
-    quick,
-    document,
-    all,
-    overload,
-    turns,
-    groups,
-    calls,
-    start,
-    processes,
-    feeds,
-    mechanisms,
-    safeguards,
-    world,
-    workload: isWorkload,
-  };
-  const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
+  const { calls, start, world, map = "A", url, mix = "put=20,get=80", size, connections, keys } = values;
+  const modes: Mode[] = flags.filter((flag) => values[flag]);
+  if ([url, values.mix, size, connections, keys].some((value) => value !== undefined)) modes.push("workload");
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
   if (!world && (values.map ?? values.commit ?? values["no-keep-leader"]) !== undefined) {
@@ -224,10 +130,14 @@ export function parseOptions(words: readonly string[], token: string): Options |
   return {
     mode,
     settings: {
-      seconds: parseWithin("--seconds", values.seconds ?? (quick || document ? "2" : "6"), 0.01, 3600),
+      seconds: parseWithin(
+        "--seconds",
+        values.seconds ?? (mode === "requests" || mode === "document" ? "2" : "6"),
+        0.01,
+        3600,
+      ),
       rounds: parseCount("--rounds", values.rounds, 100),
       scale: parseWithin("--scale", values.scale, 1e-6, 1),
-      rivals: rivals || all,
     },
     only: values.only,
     workload: {
@@ -238,7 +148,6 @@ export function parseOptions(words: readonly string[], token: string): Options |
       keys: parseCount("--keys", keys ?? "1000", 10_000_000),
       token,
     },
-    turns: { keys: parseCount("--keys", keys ?? "150000", 10_000_000), statePath: values.state },
     world: {
       map,
       commitMs: parseWithin("--commit", values.commit ?? "15", 1, 1000),

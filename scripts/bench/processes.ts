@@ -45,7 +45,7 @@ export async function measureProcesses({ settings, only }: Options): Promise<voi
     return measured;
   });
   const head = ["load", "puts a second", "p99, ms", "Worker, µs", "leader, µs", "follower, µs", "derived ceiling"];
-  console.log(`\n${describeMachine()}\n\n${formatTable({ title: "", head, lines })}\n`);
+  console.log(`\n${describeMachine()}\n\n${formatTable({ head, lines })}\n`);
   console.log("The µs are the CPU time of that process for one put. A plain object stands under leader.");
   console.log("The ceiling is a second divided by that time: the puts a second that a core of its own would allow.");
 }

@@ -3,17 +3,22 @@
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { readDeployment } from "../lib/deployment.ts";
-import { type Mechanism, withoutMechanism } from "./mechanisms.ts";
 import { serverSeconds } from "./processor-time.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";
 import { formatTable } from "./tables.ts";
 
 export const counterEntry = "scripts/bench/counter-worker.ts";
 
-export const safeguards: readonly Mechanism[] = [
-  { name: "guard", removal: [/guard\d*\.create\((own\d*), (create\d*), world\d*\)/, "$2($1)"], loads: [] },
-  { name: "comparison", removal: [/comparison: host\d*\.snapshots\.comparison,/, ""], loads: [] },
-  { name: "undo", removal: [/ ownMachine\(snapshots\d*, sql\d*, identity\d*\) \{/, "$& return undefined;"], loads: [] },
+interface Safeguard {
+  readonly name: string;
+  /** Replaces a text of the bundled Worker, so that the safeguard has no effect. */
+  readonly removal: readonly [RegExp, string];
+}
+
+export const safeguards: readonly Safeguard[] = [
+  { name: "guard", removal: [/guard\d*\.create\((own\d*), (create\d*), world\d*\)/, "$2($1)"] },
+  { name: "comparison", removal: [/comparison: host\d*\.snapshots\.comparison,/, ""] },
+  { name: "undo", removal: [/ ownMachine\(snapshots\d*, sql\d*, identity\d*\) \{/, "$& return undefined;"] },
 ];
 
 const [clients, each] = [128, 4];
@@ -23,7 +28,7 @@ const warmingRounds = 4;
 export async function measureSafeguards(rounds: number): Promise<void> {
   const script = await bundleWorker(counterEntry);
   const without = (count: number): string =>
-    safeguards.slice(0, count).reduce((left, one) => withoutMechanism(left, one), script);
+    safeguards.slice(0, count).reduce((left, one) => withoutSafeguard(left, one), script);
   // Two equal Workers show the noise of the machine.
   const scripts = { shipped: script, nothing: script, "guard, comparison": without(2), "also undo": without(3) };
   const { compatibilityDate, compatibilityFlags } = readDeployment();
@@ -51,11 +56,18 @@ export async function measureSafeguards(rounds: number): Promise<void> {
       ratioOf(shipped, usedMs),
     ]);
     const head = ["without", "ms for a command", "the shipped Worker takes"];
-    console.log(formatTable({ title: `Safeguards, ${clients} clients, ${rounds} rounds`, head, lines }));
+    console.log(formatTable({ head, lines }));
   } finally {
     await miniflare.dispose();
     deleteFolder(statePath);
   }
+}
+
+/** Throws unless the script has exactly one place to change. */
+export function withoutSafeguard(script: string, { name, removal: [pattern, replacement] }: Safeguard): string {
+  const count = [...script.matchAll(new RegExp(pattern, "g"))].length;
+  if (count !== 1) throw new Error(`the Worker has ${count} places that remove the safeguard "${name}"`);
+  return script.replace(pattern, replacement);
 }
 
 async function load(url: URL, count: number, commands: number): Promise<void> {

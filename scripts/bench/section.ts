@@ -4,9 +4,7 @@ import type { SectionResult } from "./result.ts";
 import type { RoundSettings } from "./rounds.ts";
 
 export interface Settings extends RoundSettings {
-  /** Whether to compare with etcd and the npm packages, too. */
-  readonly rivals: boolean;
-  /** Multiplies the amounts of data and the counts of repetitions; at most 1. */
+  /** Multiplies the runs in virtual time; at most 1. */
   readonly scale: number;
 }
 
@@ -14,9 +12,4 @@ export interface Settings extends RoundSettings {
 export interface Section {
   readonly name: string;
   readonly measure: (settings: Settings) => Promise<SectionResult>;
-}
-
-/** A documented amount, or less of it in a trial. */
-export function scaled(amount: number, { scale }: Settings): number {
-  return Math.max(1, Math.round(amount * scale));
 }

@@ -126,5 +126,5 @@ function report(contestants: readonly Contestant[], empty: Contestant): void {
     ];
   });
   const head = ["project", "version", "kB", ...stages.map((stage) => `${stage}, ms`)];
-  console.log(formatTable({ title: "Start", head, lines }));
+  console.log(formatTable({ head, lines }));
 }

@@ -1,20 +1,9 @@
-/** Builds the tables of a run: for the terminal, for docs/internals/benchmarks.md and for the page. */
+/** Builds the tables of a run, for the terminal and for docs/internals/benchmarks.md. */
 
-import {
-  type Cell,
-  type Comparison,
-  type GrowthPoint,
-  isComparable,
-  ratioOf,
-  type RelativeFigures,
-  type Run,
-} from "./result.ts";
+import { type Cell, type Comparison, ratioOf, type Run } from "./result.ts";
 import type { Figures } from "./statistics.ts";
 
 export interface Table {
-  readonly title: string;
-  /** What a reader has to know about the columns. */
-  readonly note?: string;
   readonly head: readonly string[];
   readonly lines: readonly (readonly string[])[];
 }
@@ -23,8 +12,7 @@ export function tablesOf({ sections }: Pick<Run, "sections">): Table[] {
   const results = Object.values(sections);
   const comparisons = results.flatMap((result) => result.comparisons ?? []);
   const cells = results.flatMap((result) => result.cells ?? []);
-  const growth = results.flatMap((result) => result.growth ?? []);
-  return [comparisonTable(comparisons), cellTable(cells), growthTable(growth)].filter(({ lines }) => lines.length > 0);
+  return [comparisonTable(comparisons), cellTable(cells)].filter(({ lines }) => lines.length > 0);
 }
 
 /** In Markdown, with columns of equal width. */
@@ -39,7 +27,6 @@ export function formatTable({ head, lines }: Table): string {
 
 function comparisonTable(comparisons: readonly Comparison[]): Table {
   return {
-    title: "In relation",
     head: ["measured", "durable-raft", "compared with", "ratio"],
     lines: comparisons.map((comparison) => {
       const { name, value, unit, base } = comparison;
@@ -52,7 +39,6 @@ function comparisonTable(comparisons: readonly Comparison[]): Table {
 
 function cellTable(cells: readonly Cell[]): Table {
   return {
-    title: "Rates and latencies",
     head: ["load", "of", "a second", "median", "p99", "not served"],
     lines: cells.map(({ load, contestant, figures }, at) => [
       cells[at - 1]?.load === load ? "" : load,
@@ -69,44 +55,6 @@ function cellTable(cells: readonly Cell[]): Table {
 function describeOthers({ refusedPerSecond, refusedP99Ms, failures }: Figures): string {
   const refused = `${formatNumber(refusedPerSecond)} a second refused, p99 ${formatNumber(refusedP99Ms)} ms`;
   return [...(refusedPerSecond > 0 ? [refused] : []), ...(failures > 0 ? [`${failures} failed`] : [])].join("; ");
-}
-
-const growthNote = `32 clients write and read. The share is that of the rate of a plain object under the same load, which always
-has the same few keys. Groups have no share, because they slow down the plain object too. "Processor" is workerd's time
-for each request.`;
-
-function growthTable(growth: readonly GrowthPoint[]): Table {
-  const format = ({ perSecond, ofPlain, medianMs, processorMs }: RelativeFigures, hasShare: boolean): string[] => [
-    formatNumber(perSecond) + (hasShare ? `, ${ofPlain.toFixed(2)}` : ""),
-    `${formatNumber(medianMs)} ms`,
-    processorMs === null ? "" : `${formatNumber(processorMs)} ms`,
-  ];
-  return {
-    title: "Growth",
-    note: growthNote,
-    head: [
-      "size",
-      "PUT a second, of plain",
-      "median",
-      "processor",
-      "GET a second, of plain",
-      "median",
-      "processor",
-      "memory",
-    ],
-    lines: growth.map(({ dimension, size, writes, reads, memoryBytes }) => [
-      formatSize(dimension, size),
-      ...format(writes, isComparable({ dimension })),
-      ...format(reads, isComparable({ dimension })),
-      `${formatNumber(memoryBytes / 1e6)} MB`,
-    ]),
-  };
-}
-
-/** Such as `1 group` or `1,000 groups`. */
-export function formatSize(dimension: string, size: number): string {
-  const [noun = "", ...others] = dimension.split(" ");
-  return [size.toLocaleString("en"), size === 1 ? noun.replace(/s$/, "") : noun, ...others].join(" ");
 }
 
 /** Three digits, or a whole number. */

@@ -23,5 +23,3 @@ export function sumOf(activities: Iterable<Activity>): Activity {
 
 /** Returns the counters without changing them. */
 export const activityPath = "/activity";
-/** The same for all objects together. */
-export const wholeActivityPath = "/whole-activity";

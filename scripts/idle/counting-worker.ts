@@ -2,7 +2,7 @@
 
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
-import { type Activity, activityPath, sumOf, wholeActivityPath } from "./activity.ts";
+import { type Activity, activityPath, sumOf } from "./activity.ts";
 
 export { default, KvNamespace, Raft } from "../../src/worker.ts";
 
@@ -36,7 +36,6 @@ export class KeyValueNode extends ShippedNode {
   override async fetch(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url);
     if (pathname === activityPath) return Response.json(this.activity);
-    if (pathname === wholeActivityPath) return Response.json(sumOf(activities.values()));
     this.activity.requests += 1;
     return await super.fetch(request);
   }

@@ -4,9 +4,10 @@ import { describe, expect, test } from "vitest";
 import { readRatios, replaceTables } from "../../scripts/bench/documented.ts";
 import { compare } from "../../scripts/bench/figure-values.ts";
 import { parseOptions } from "../../scripts/bench/options.ts";
-import { buildPage } from "../../scripts/bench/page.ts";
 import { keyOf } from "../../scripts/bench/requests.ts";
 import type { Run } from "../../scripts/bench/result.ts";
+import { counterEntry, safeguards, withoutSafeguard } from "../../scripts/bench/safeguards.ts";
+import { bundleWorker } from "../../src/local/bundle.ts";
 
 const figures = {
   perSecond: 4000,
@@ -21,8 +22,7 @@ const figures = {
 };
 
 const run: Run = {
-  date: "2026-12-22",
-  command: "npm run bench -- --all",
+  command: "npm run bench -- --document",
   machine: "a machine",
   versions: { workerd: "1" },
   sections: {
@@ -46,17 +46,14 @@ describe("options", () => {
     ]);
   });
 
-  test("keep the meaning of --keys for --turns", () => {
-    expect(parseOptions(["--turns", "--keys", "7"], "")).toMatchObject({ mode: "turns", turns: { keys: 7 } });
-  });
-
   test.each([
     ["--mix", "fly=1"],
     ["--mix", "put=0"],
     ["--size", "0"],
     ["--seconds", ""],
     ["--url", "localhost:8787"],
-    ["--quick", "--all"],
+    ["--calls", "--start"],
+    ["--start", "--next"],
     ["--against", "HEAD"],
   ])("refuse %s %s", (...words) => {
     expect(() => parseOptions(words, "")).toThrow(/^(?:--|choose)/);
@@ -107,8 +104,7 @@ test("the ratios in the documentation are those of the run", () => {
   expect(written).not.toContain("old");
 });
 
-test("the page shows a user's text as text, and requests nothing", () => {
-  const page = buildPage({ ...run, command: `npm run bench -- --only "<script src='//a'>"` });
-  expect(page).not.toMatch(/<script|<link|<img|src="|href=/);
-  expect(page).toContain("&#60;script");
+test.each(safeguards)("one edit removes the $name of a state machine", async (safeguard) => {
+  const counter = await bundleWorker(counterEntry);
+  expect(withoutSafeguard(counter, safeguard) === counter).toBe(false);
 });

@@ -19,7 +19,7 @@ export interface Import {
   readonly isTypeOnly: boolean;
 }
 
-const skippedFolders = new Set([".git", ".wrangler", "bench-results", "dist", "node_modules"]);
+const skippedFolders = new Set([".git", ".wrangler", "dist", "node_modules"]);
 const binaryFile = /\.(?:br|gif|ico|jpe?g|png|sqlite|wasm|woff2?)$/;
 
 /** All text files except generated ones. */

@@ -1,4 +1,4 @@
-/** Starts three members of etcd, or of another server with etcd's JSON API. */
+/** Finds the leader among etcd's three members. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Contestant } from "../contestants.ts";

@@ -2,8 +2,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createServer } from "node:net";
-import { createInterface } from "node:readline";
-import type { Readable, Writable } from "node:stream";
+import type { Writable } from "node:stream";
 
 /**
  * File descriptor 3 is one end of a socket pair, and reading it ends when this process is gone. `$$` is the server's
@@ -15,20 +14,13 @@ export class ServerProcess {
   private readonly child: ChildProcess;
 
   constructor(command: string, words: readonly string[]) {
-    this.child = spawn("sh", ["-c", guard, "sh", command, ...words], { stdio: ["ignore", "pipe", "ignore", "pipe"] });
-    this.child.stdout?.resume();
+    this.child = spawn("sh", ["-c", guard, "sh", command, ...words], { stdio: ["ignore", "ignore", "ignore", "pipe"] });
     // Otherwise the guard would wait, and with it this process.
     this.child.once("exit", () => (this.child.stdio[3] as Writable).destroy());
   }
 
   get hasEnded(): boolean {
     return this.child.exitCode !== null || this.child.signalCode !== null;
-  }
-
-  /** The first line that the server prints. */
-  async firstLine(): Promise<string> {
-    for await (const line of createInterface(this.child.stdout as Readable)) return line;
-    throw new Error(`${this.child.spawnargs.join(" ")} ended without a line`);
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,7 @@ import { type Contestant, withArena } from "../contestants.ts";
 import { sendAll } from "../load.ts";
 import { type Dialect, etcd, etcdTxn, type RequestOf } from "../requests.ts";
 import type { Cell, Comparison, SectionResult } from "../result.ts";
-import { withRivals } from "../rivals/rivals.ts";
+import { withEtcd } from "../rivals/etcd.ts";
 import { figuresOf, measureInTurn } from "../rounds.ts";
 import type { Section, Settings } from "../section.ts";
 
@@ -48,8 +48,8 @@ function measure(
   operations: readonly Operation[],
   settings: Settings,
 ): Promise<SectionResult> {
-  return withRivals("etcd", async (rivals) => {
-    const contestants = [raft, ...rivals];
+  return withEtcd(async (rival) => {
+    const contestants = rival === undefined ? [raft] : [raft, rival];
     const cells: Cell[] = [];
     const comparisons: Comparison[] = [];
     for (const { origin, dialect } of contestants) {
@@ -60,7 +60,7 @@ function measure(
       const contenders = contestants.map((one) => ({ ...one, connections, request: operation.requestOf(one.dialect) }));
       const found = await measureInTurn(name, contenders, settings);
       cells.push(...found);
-      comparisons.push(...compare(name, found, raft, rivals[0]));
+      comparisons.push(...compare(name, found, raft, rival));
     }
     return { cells, comparisons };
   });

@@ -1,16 +1,14 @@
-/** Measures single writes and linearizable reads of 100 bytes, beside a plain object, a Worker alone and the rivals. */
+/** Measures single writes and linearizable reads of 100 bytes, beside a plain object and a Worker alone. */
 
 import { type Arena, type Contestant, withArena } from "../contestants.ts";
 import { sendAll } from "../load.ts";
 import type { Cell, Comparison, SectionResult } from "../result.ts";
-import { withRivals } from "../rivals/rivals.ts";
 import { figuresOf, measureInTurn } from "../rounds.ts";
 import type { Section, Settings } from "../section.ts";
 
 const valueBytes = 100;
 const keys = 1000;
 const fillConnections = 32;
-const leaseTiming = { extends: "laptop", leaseReads: true, keepLeader: false, quorumReads: false };
 
 type Method = "PUT" | "GET";
 
@@ -21,18 +19,12 @@ export const requestSections: readonly Section[] = [
   requests("GET", 128),
 ];
 
-/** No profile has lease reads. These sections show what they would gain. */
-export const leaseReadSections: readonly Section[] = [
-  requests("GET", 1, { withLease: true }),
-  requests("GET", 128, { withLease: true }),
-];
-
-function requests(method: Method, connections: number, { withLease = false } = {}): Section {
+function requests(method: Method, connections: number): Section {
   const clients = `${connections} ${connections === 1 ? "connection" : "connections"}`;
-  const name = `${method}${withLease ? " with lease reads" : ""} at ${clients}`;
-  const measure = async (arena: Arena, rivals: readonly Contestant[], settings: Settings): Promise<SectionResult> => {
+  const name = `${method} at ${clients}`;
+  const measure = async (arena: Arena, settings: Settings): Promise<SectionResult> => {
     const { raft, plain, worker } = arena;
-    const contestants = [raft, plain, worker, ...rivals];
+    const contestants = [raft, plain, worker];
     for (const contestant of method === "GET" ? contestants : []) await fill(contestant);
     const contenders = contestants.map(({ dialect, ...contestant }) => {
       const request = method === "PUT" ? dialect.put(valueBytes, keys) : dialect.get(keys);
@@ -44,17 +36,7 @@ function requests(method: Method, connections: number, { withLease = false } = {
       comparisons: connections === 1 ? compareMedians(name, cells, arena) : compareRates(name, cells, arena),
     };
   };
-  return {
-    name,
-    measure: (settings) =>
-      withArena(
-        (arena) =>
-          settings.rivals
-            ? withRivals("all", (rivals) => measure(arena, rivals, settings))
-            : measure(arena, [], settings),
-        withLease ? { variables: { RAFT_TIMINGS: { laptop: leaseTiming } } } : {},
-      ),
-  };
+  return { name, measure: (settings) => withArena((arena) => measure(arena, settings)) };
 }
 
 function compareMedians(name: string, cells: readonly Cell[], { raft, plain }: Arena): Comparison[] {

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "vitest";
-import { heavyRequests, type HeavySizes, writeKeys } from "../../../scripts/bench/heavy-requests.ts";
 import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../../scripts/lib/local-cluster.ts";
 import type { Counts } from "../../../src/emulator/network/world.ts";
 import {
@@ -19,6 +18,7 @@ import { readDataSet } from "../../smoke/data-set.ts";
 import { Leaderships } from "../../smoke/leaderships.ts";
 import { runLoad } from "../../smoke/load.ts";
 import { patience } from "../patience.ts";
+import { heavyRequests, type HeavySizes, writeKeys } from "./heavy-requests.ts";
 
 interface Network {
   readonly cluster: LocalCluster;

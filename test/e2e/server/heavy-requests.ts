@@ -10,22 +10,19 @@ export interface HeavyRequest {
   readonly send: () => Promise<string>;
 }
 
-export const fullSizes = {
-  leaseKeys: 30_000,
-  /** About as many as fit into one response. */
-  returnedKeys: 30_000,
-  lifetimeMs: 20_000,
-  sessions: 40,
+export interface HeavySizes {
+  readonly leaseKeys: number;
+  readonly returnedKeys: number;
+  readonly lifetimeMs: number;
+  readonly sessions: number;
   /** The lines of the batches with large lines. */
-  largeLines: 1000,
-  largeValues: 20,
-  comparingTxns: 100,
-  clients: 1000,
-  lockWaitMs: 5000,
-  watches: 5000,
-};
-
-export type HeavySizes = Readonly<typeof fullSizes>;
+  readonly largeLines: number;
+  readonly largeValues: number;
+  readonly comparingTxns: number;
+  readonly clients: number;
+  readonly lockWaitMs: number;
+  readonly watches: number;
+}
 
 const prefix = "data/";
 const batchLines = 1000;
@@ -103,12 +100,7 @@ async function sendPuts(origin: string, txns: number): Promise<string> {
 }
 
 /** @param baseline the address of a Worker that only answers */
-export function heavyRequests(
-  origin: string,
-  baseline: string,
-  keys: number,
-  sizes: HeavySizes = fullSizes,
-): HeavyRequest[] {
+export function heavyRequests(origin: string, baseline: string, keys: number, sizes: HeavySizes): HeavyRequest[] {
   const { leaseKeys, returnedKeys, lifetimeMs, sessions, largeLines, largeValues } = sizes;
   const { comparingTxns, clients, lockWaitMs, watches } = sizes;
   const post = (name: string, path: string, body: unknown): HeavyRequest => ({
