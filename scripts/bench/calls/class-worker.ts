@@ -36,5 +36,6 @@ export default metered<Env>({
   write: ({ env, ctx, name }) => replicas(env.COUNTER).get(name, { ctx, timeoutMs }).add(),
   read: ({ env, ctx, name }) => replicas(env.COUNTER).get(name, { ctx, timeoutMs }).total(),
   writeWrapped: ({ env, name }) => replicas(env.WRAPPED).getByName(name).add(),
+  rotate: ({ env, name, number }) => replicas(env.WRAPPED).getByName(name).rotate(number),
   readWrapped: ({ env, name }) => replicas(env.WRAPPED).getByName(name).total(),
 });

@@ -68,7 +68,7 @@ export const loads: readonly Load[] = [
 ];
 
 /** Calls `work` so many times, at most `width` at once. */
-async function repeat(count: number, width: number, work: () => Promise<unknown>): Promise<void> {
+export async function repeat(count: number, width: number, work: () => Promise<unknown>): Promise<void> {
   let left = count;
   const loop = async (): Promise<void> => {
     while (left-- > 0) await work();

@@ -1,11 +1,15 @@
 /** Calls the counter as a state machine, through `raftGroup` and through a `ClusterClient`. */
 
 import { ClusterClient, exactlyOnce, raftGroup, readMembers, ReplicatedObject } from "../../../src/index.ts";
+import type { Env } from "../../../src/env.ts";
 import type { Sql, StateMachine } from "../../../src/state-machine.ts";
 import { addOne, createCounter, totalOf } from "./counter.ts";
 import { metered } from "./meter.ts";
 
 export { Meter } from "./meter.ts";
+
+/** Set by the bundler. 0.9.0 needs `tables`, and refuses `ctx`. */
+declare const isRelease090: boolean;
 
 const bytesOf = (value: number): Uint8Array => new TextEncoder().encode(String(value));
 const numberOf = (bytes: Uint8Array): number => Number(new TextDecoder().decode(bytes));
@@ -14,6 +18,7 @@ export class Counter extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     createCounter(sql);
     return exactlyOnce(sql, {
+      ...(isRelease090 && { tables: ["counter"] }),
       apply: (commands) => commands.map(() => bytesOf(addOne(sql))),
       query: () => bytesOf(totalOf(sql)),
     });
@@ -21,7 +26,7 @@ export class Counter extends ReplicatedObject {
 }
 
 interface Call {
-  readonly env: { readonly RAFT_NODE: DurableObjectNamespace };
+  readonly env: Env & { readonly RAFT_NODE: DurableObjectNamespace };
   readonly ctx: ExecutionContext;
   readonly name: string;
 }
@@ -29,16 +34,8 @@ interface Call {
 const timeoutMs = 60_000;
 const cluster = new ClusterClient();
 
-/** 0.9.0 refuses the option `ctx`. */
-let takesContext = true;
-
-function group({ env, name, ctx }: Call) {
-  try {
-    if (takesContext) return raftGroup(env.RAFT_NODE, name, { timeoutMs, ctx });
-  } catch {
-    takesContext = false;
-  }
-  return raftGroup(env.RAFT_NODE, name, { timeoutMs });
+function group({ env, ctx, name }: Call) {
+  return raftGroup(env.RAFT_NODE, name, { timeoutMs, ...(!isRelease090 && { ctx }) });
 }
 
 function target({ env, name }: Call) {

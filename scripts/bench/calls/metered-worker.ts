@@ -1,6 +1,8 @@
 /** Runs one of this folder's Workers in a workerd of its own, with the source of any clone. */
 
+import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Plugin } from "esbuild";
 import { Pool } from "undici";
 import { bundle } from "../../../src/local/bundle.ts";
@@ -9,14 +11,18 @@ import { prepareWorkerd } from "../bare-workerd.ts";
 import { deleteFolder, newFolder } from "../scratch.ts";
 import type { Counts } from "./meter.ts";
 
-const classes = {
-  plain: { COUNTER: "Counter" },
-  machine: { RAFT_NODE: "Counter" },
-  class: { COUNTER: "Counter", WRAPPED: "Wrapped" },
-  store: { RAFT_NODE: "KeyValueNode" },
+/** The module of each kind, and its classes by binding. */
+const kinds = {
+  plain: { path: "scripts/bench/calls/plain-worker.ts", classes: { COUNTER: "Counter" } },
+  machine: { path: "scripts/bench/calls/machine-worker.ts", classes: { RAFT_NODE: "Counter" } },
+  class: { path: "scripts/bench/calls/class-worker.ts", classes: { COUNTER: "Counter", WRAPPED: "Wrapped" } },
+  store: { path: "scripts/bench/calls/store-worker.ts", classes: { RAFT_NODE: "KeyValueNode" } },
 };
 
-export type Kind = keyof typeof classes;
+/** Several times the interval of heartbeats. */
+const silenceMs = 1500;
+
+export type Kind = keyof typeof kinds;
 
 export interface Source {
   /** The clone. */
@@ -31,7 +37,7 @@ export interface MeteredWorker {
   /** Returns the body. Throws unless the request succeeds. */
   readonly send: (path: string, post?: { body: string; headers: Record<string, string> }) => Promise<string>;
   readonly count: (work: () => Promise<unknown>) => Promise<Counts>;
-  /** Moves the clock past the expiry of all kept results and idempotency keys. A group follows it only while it is idle. */
+  /** Waits until all groups are idle, and moves the clock past the expiry of their kept results. */
   readonly skipDay: () => Promise<unknown>;
   readonly usedMs: () => number;
   readonly stop: () => Promise<void>;
@@ -43,7 +49,7 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     modules: [{ name: "worker.js", type: "esModule", content: await scriptOf(kind, source) }],
     compatibilityDate,
     compatibilityFlags,
-    classes: { ...classes[kind], METER: "Meter" },
+    classes: { ...kinds[kind].classes, METER: "Meter" },
     // As in a new project. One of 0.9.0 had `RAFT_FORMAT`.
     variables: {
       RAFT_MEMBERS: members,
@@ -63,6 +69,11 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     if (statusCode !== 200) throw new Error(`${path} returned ${statusCode}: ${text}`);
     return text;
   };
+  const count: MeteredWorker["count"] = async (work) => {
+    await send("/count");
+    await work();
+    return JSON.parse(await send("/finish")) as Counts;
+  };
   // A node keeps the functions that it finds at its start, so the meter comes first.
   await send("/install");
   return {
@@ -70,12 +81,12 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     root: source.root,
     send,
     usedMs,
-    async count(work) {
-      await send("/count");
-      await work();
-      return JSON.parse(await send("/finish")) as Counts;
+    count,
+    async skipDay() {
+      // A group that is awake does not follow a jump of the clock.
+      while ((await count(() => sleep(silenceMs))).requests > 0);
+      await send(`/skip/clock/${25 * 3_600_000}`);
     },
-    skipDay: () => send(`/skip/clock/${25 * 3_600_000}`),
     async stop() {
       await pool.destroy();
       await stop();
@@ -94,8 +105,15 @@ async function scriptOf(kind: Kind, { root, isNext = false }: Source): Promise<s
       })),
   };
   // The meter is first, because the library keeps the clock that it finds.
-  const contents = `import "./meter.ts"; ${isNext ? 'import "./next-formats.ts";' : ""}
-    export * from "./${kind}-worker.ts"; export { default } from "./${kind}-worker.ts";`;
-  const stdin = { contents, resolveDir: import.meta.dirname };
-  return (await bundle({ stdin, plugins: [inClone], ignoreAnnotations: true })).script;
+  const first = ["scripts/bench/calls/meter.ts", ...(isNext ? ["scripts/bench/calls/next-formats.ts"] : [])];
+  const main = `"./${kinds[kind].path}"`;
+  const lines = [
+    ...first.map((path) => `import "./${path}"`),
+    `export * from ${main}`,
+    `export { default } from ${main}`,
+  ];
+  const stdin = { contents: lines.join("\n"), resolveDir: projectPath };
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
+  const define = { isRelease090: String(version === "0.9.0") };
+  return (await bundle({ stdin, define, plugins: [inClone], ignoreAnnotations: true })).script;
 }
