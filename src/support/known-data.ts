@@ -3,20 +3,24 @@
 import { BoundedMap } from "./bounded-map.ts";
 
 /**
+ * This does not read `process.env`, because the first use of `process` makes workerd load 390 kB of Node's modules
+ * (2027-01). That would add a tenth to the start of a node.
+ */
+export function isInVitestPlugin(): boolean {
+  if (!("__vitest_worker__" in globalThis)) return false;
+  const { navigator } = globalThis as { readonly navigator?: { readonly userAgent: string } };
+  return navigator?.userAgent === "Cloudflare-Workers";
+}
+
+/**
  * Returns false in Cloudflare's vitest plugin. There `reset()` empties all objects without notifying the isolate, so a
  * cache of stored data would show a test the data of the previous test. Such caches therefore ask this function.
  *
  * Two kinds of knowledge are remembered anyway. Leaders and members are only hints, which the nodes correct.
  * Registrations of groups and names run in the background, so a repeated registration could write after the reset.
- *
- * Vitest documents `VITEST_POOL_ID`. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01).
  */
 export function mayRememberData(): boolean {
-  const { process, navigator } = globalThis as {
-    process?: { env?: Record<string, unknown> };
-    navigator?: { userAgent: string };
-  };
-  return navigator?.userAgent !== "Cloudflare-Workers" || process?.env?.["VITEST_POOL_ID"] === undefined;
+  return !isInVitestPlugin();
 }
 
 /**
