@@ -1,17 +1,13 @@
 /** Verifies JSON Web Tokens with the public keys of their issuer. */
 
-import {
-  createRemoteJWKSet,
-  errors,
-  type JWTPayload,
-  jwtVerify,
-  type JWTVerifyOptions,
-  type JWTVerifyResult,
-} from "jose";
+import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from "jose";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { logAccess } from "../../cluster/base/log.ts";
 import { isObject } from "../../protocol/json.ts";
 import { unauthorized } from "./caller.ts";
+import type * as library from "./jose.ts";
+
+type Jose = typeof library;
 
 export interface JwtProvider {
   /** The address of its public keys. */
@@ -37,26 +33,28 @@ const clockToleranceSeconds = 5;
  * the provider or of the network, and is not the caller's fault.
  */
 const errorsOfTokens = [
-  errors.JWTInvalid,
-  errors.JWSInvalid,
-  errors.JWSSignatureVerificationFailed,
-  errors.JOSEAlgNotAllowed,
-  errors.JOSENotSupported,
-  errors.JWKSNoMatchingKey,
-];
+  "JWTInvalid",
+  "JWSInvalid",
+  "JWSSignatureVerificationFailed",
+  "JOSEAlgNotAllowed",
+  "JOSENotSupported",
+  "JWKSNoMatchingKey",
+] as const;
 
 /**
  * Returns a function that verifies a token and returns its claims. That function throws `unauthorized` if the token is
  * invalid, and `unavailable` if the provider's keys can't be read.
  */
-export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<JWTPayload> {
+export async function createVerifier(provider: JwtProvider): Promise<(jwt: string) => Promise<JWTPayload>> {
+  const jose = await import("./jose.ts");
   const { jwks, issuer, audience, audienceClaim } = provider;
-  const keys = createRemoteJWKSet(jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
+  const keys = jose.createRemoteJWKSet(jwks, { timeoutDuration: keysTimeoutMs, cooldownDuration: keysPauseMs });
   const options = { issuer, algorithms, clockTolerance: clockToleranceSeconds, requiredClaims: ["exp"] };
   return async (jwt) => {
-    const { payload: claims } = await jwtVerify(jwt, keys, options)
-      .catch((error: unknown) => verifyWithEach(jwt, options, error))
-      .catch(refuseUnverified);
+    const { payload: claims } = await jose
+      .jwtVerify(jwt, keys, options)
+      .catch((error: unknown) => verifyWithEach(jose, jwt, options, error))
+      .catch((error: unknown) => refuseUnverified(jose, error));
     // The subject becomes part of the scope of the caller's idempotency keys, so it must not be an object or a list.
     // Some providers send a number or null, which is accepted.
     if (isObject(claims.sub) || Array.isArray(claims.sub)) throw refused("sub", "invalid", claims.sub);
@@ -70,7 +68,12 @@ export function createVerifier(provider: JwtProvider): (jwt: string) => Promise<
  * Tries each key if `cause` says that several match the token. That happens if the provider has given two keys the same
  * id, or if the token names no key. Any other `cause` is thrown again.
  */
-async function verifyWithEach(jwt: string, options: JWTVerifyOptions, cause: unknown): Promise<JWTVerifyResult> {
+async function verifyWithEach(
+  { errors, jwtVerify }: Jose,
+  jwt: string,
+  options: JWTVerifyOptions,
+  cause: unknown,
+): Promise<JWTVerifyResult> {
   if (!(cause instanceof errors.JWKSMultipleMatchingKeys)) throw cause;
   for await (const key of cause) {
     try {
@@ -82,11 +85,11 @@ async function verifyWithEach(jwt: string, options: JWTVerifyOptions, cause: unk
   throw new errors.JWSSignatureVerificationFailed();
 }
 
-function refuseUnverified(error: unknown): never {
+function refuseUnverified({ errors }: Jose, error: unknown): never {
   if (error instanceof errors.JWTExpired || error instanceof errors.JWTClaimValidationFailed) {
     throw refused(error.claim, error.reason, error.payload[error.claim]);
   }
-  if (error instanceof errors.JOSEError && errorsOfTokens.some((kind) => error instanceof kind)) {
+  if (error instanceof errors.JOSEError && errorsOfTokens.some((kind) => error instanceof errors[kind])) {
     logAccess({ event: "unauthorized", reason: "invalid_jwt", check: error.code });
     throw unauthorized("This JSON Web Token is not valid here.");
   }

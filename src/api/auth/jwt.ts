@@ -14,7 +14,7 @@ import { logAccess } from "../../cluster/base/log.ts";
 import { digestOf } from "../../cluster/access/secret.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
 import { isObject } from "../../protocol/json.ts";
-import type { JwtProvider } from "./jwt-verifier.ts";
+import { createVerifier, type JwtProvider } from "./jwt-verifier.ts";
 import { readRights, type Rights } from "./token-request.ts";
 
 /** `[vars.RAFT_JWT]` in wrangler.toml. */
@@ -65,8 +65,7 @@ export async function authorizeJwt(jwt: string, settings: unknown): Promise<Acce
 }
 
 async function createAuthorizer({ rules, ...provider }: JwtSettings): Promise<(jwt: string) => Promise<Access>> {
-  // A Worker that gets no such token does not evaluate this module.
-  const verify = (await import("./jwt-verifier.ts")).createVerifier(provider);
+  const verify = await createVerifier(provider);
   return async (jwt) => await accessOf(await verify(jwt), rules);
 }
 
