@@ -1,8 +1,11 @@
 /** Tests what the package makes each new isolate load and run. */
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { compileFunction } from "node:vm";
 import { build } from "esbuild";
 import { expect, test, vi } from "vitest";
+import { createApp } from "../src/app.ts";
 import { projectPath } from "./support/source-tree.ts";
 
 const whole = 'export * from "durable-raft"; export * from "durable-raft/client";';
@@ -23,6 +26,9 @@ async function bundle(contents: string): Promise<{ script: string; paths: string
   return { script: outputFiles[0]?.text ?? "", paths };
 }
 
+const createsApp = `${whole} import { createApp } from "durable-raft"; createApp();`;
+const all = await bundle(createsApp);
+
 const usesBinding = `
   import { connect } from "durable-raft/client";
   export { KeyValueNode, Raft } from "durable-raft";
@@ -35,7 +41,7 @@ test.each([
     usesBinding,
   ],
 ])("a Worker that uses %s bundles nothing of %j", async (_, unused, worker) => {
-  const [all, own] = await Promise.all([bundle(whole), bundle(worker)]);
+  const own = await bundle(worker);
   expect(unused.filter((start) => !all.paths.some((path) => path.startsWith(start)))).toEqual([]);
   expect(own.paths.filter((path) => unused.some((start) => path.startsWith(start)))).toEqual([]);
 });
@@ -46,10 +52,8 @@ function load(script: string, globals: Readonly<Record<string, unknown>>): void 
   run.call(undefined, {}, () => platform, ...Object.values(globals));
 }
 
-const createsApp = `${whole} import { createApp } from "durable-raft"; createApp();`;
-
-test("the OpenAPI document is not built while the script loads", async () => {
-  const { script } = await bundle(createsApp);
+test("the OpenAPI document is not built while the script loads", () => {
+  const { script } = all;
   const marked = script.replace('summary: "Reads one key."', "summary: onBuild()");
   expect(marked.length).not.toBe(script.length);
   const onBuild = vi.fn<() => void>();
@@ -57,9 +61,34 @@ test("the OpenAPI document is not built while the script loads", async () => {
   expect(onBuild).not.toHaveBeenCalled();
 });
 
+// esbuild can't remove the unused parts of such a module, and V8 parses its body twice.
+test("no module of the package is wrapped for a dynamic import, except the one that names jose's parts", () => {
+  const { script } = all;
+  const wrapped = Array.from(script.matchAll(/__esm\(\{\s*"(src\/[^"]*)"/g), ([, path]) => path);
+  expect(wrapped).toEqual(["src/api/auth/jose.ts"]);
+});
+
+test("the app adds one route for each path, whatever its methods", () => {
+  const paths = createApp().routes.flatMap(({ path }) => (path.startsWith("/v1/") ? path : []));
+  expect(paths.length).toBeGreaterThan(100);
+  // etcd's API and the store's both have this path.
+  expect(paths.filter((path, at) => paths.indexOf(path) !== at)).toEqual(["/v1/groups/:group/watch"]);
+});
+
+// Its first use makes workerd load 390 kB of Node's modules. Replicated classes need one of those.
+test("the store reads `process` only in the vitest plugin", async () => {
+  const { paths } = await bundle(`${usesBinding} export { createApp, raftGroup, scheduled } from "durable-raft";`);
+  // Bundlers replace `process.env.NODE_ENV`.
+  const readsProcess = (path: string): boolean =>
+    /^(?! *(?:\/?\*|\/\/)).*(?:\bprocess\??\.(?!env\.NODE_ENV)\w|\{ process\b)/m.test(
+      readFileSync(join(projectPath, path), "utf8"),
+    );
+  expect(paths.filter((path) => path !== "<stdin>" && readsProcess(path))).toEqual(["src/node/metrics/log-lines.ts"]);
+});
+
 // For the stack trace of such an error, V8 parses the whole script again (workerd 1.20261217).
-test("no error is constructed while the script loads", async () => {
-  const { script } = await bundle(createsApp);
+test("no error is constructed while the script loads", () => {
+  const { script } = all;
   const messages: unknown[] = [];
   class Recorded extends Error {
     constructor(message?: string) {

@@ -9,7 +9,7 @@
 import { type ApiApp, baseApp, guardRoutes } from "../api/base-app.ts";
 import { type ApiContext, boundContexts, splitPath } from "../api/group-request.ts";
 import { groupRoutes } from "../api/routes/groups.ts";
-import { routesOf } from "../api/routes/resource.ts";
+import { addResources, groupBases } from "../api/routes/resource.ts";
 import { storeRoutes } from "../api/routes/store.ts";
 import { bindingTimeoutHeader, bindingUrl } from "../client/transport/http.ts";
 import { parsePartition, partitionMark } from "../client/base/partition-name.ts";
@@ -56,14 +56,11 @@ function withTimeout(request: Request, timeoutMs: number): Request {
 function bindingApp(): ApiApp {
   const created = baseApp(cluster, registrar, bindingTerms);
   guardRoutes(created, authorize, "binding");
-  const ofGroup = routesOf(cluster, storeRoutes);
-  return created
-    .route("/", routesOf(cluster, groupRoutes(new TokenDirectory(cluster))))
-    .route("/v1", ofGroup)
-    .route("/v1/groups/:group", ofGroup)
-    .all("*", () => {
-      throw new ApiError("not_found", "A binding does not offer this call. Connect with a URL and a token for it.");
-    });
+  addResources(created, [""], cluster, groupRoutes(new TokenDirectory(cluster)));
+  addResources(created, groupBases, cluster, storeRoutes);
+  return created.all("*", () => {
+    throw new ApiError("not_found", "A binding does not offer this call. Connect with a URL and a token for it.");
+  });
 }
 
 /** If the client has named no group, inserts the group of the props into the path, or into the name of a partition. */

@@ -9,14 +9,18 @@ const stride = 8;
  * 8").
  */
 const tables = new Uint32Array(256 * stride);
-for (let byte = 0; byte < 256; byte += 1) {
-  let rest = byte;
-  for (let bit = 0; bit < 8; bit += 1) rest = (rest & 1) === 0 ? rest >>> 1 : (rest >>> 1) ^ polynomial;
-  tables[byte] = rest;
-}
-for (let at = 256; at < tables.length; at += 1) {
-  const before = tables[at - 256] ?? 0;
-  tables[at] = (before >>> 8) ^ (tables[before & 0xff] ?? 0);
+
+/** Most isolates never need a checksum, so they should not pay for this while they load. */
+function fillTables(): void {
+  for (let byte = 0; byte < 256; byte += 1) {
+    let rest = byte;
+    for (let bit = 0; bit < 8; bit += 1) rest = (rest & 1) === 0 ? rest >>> 1 : (rest >>> 1) ^ polynomial;
+    tables[byte] = rest;
+  }
+  for (let at = 256; at < tables.length; at += 1) {
+    const before = tables[at - 256] ?? 0;
+    tables[at] = (before >>> 8) ^ (tables[before & 0xff] ?? 0);
+  }
 }
 
 export class Checksum {
@@ -24,6 +28,7 @@ export class Checksum {
 
   /** @param value the checksum of the bytes before */
   constructor(value = 0) {
+    if (tables[1] === 0) fillTables();
     this.crc = value ^ 0xffff_ffff;
   }
 

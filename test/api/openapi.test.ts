@@ -1,6 +1,6 @@
 /** The OpenAPI document against the API that it describes: its addresses, their parameters, and its own references. */
 
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import * as accepted from "../../src/api/accepted.ts";
 import { describeOperations } from "../../src/api/openapi/document.ts";
@@ -18,14 +18,26 @@ const described = operations.flatMap((operation) =>
   }),
 );
 
-/** etcd's API is described by etcd, and `ALL` says which methods an address has, or which callers may use it. */
-const routes = createApp()
-  .routes.filter(({ method }) => method !== "ALL")
-  .filter(({ path }) => !/(?<!\/deployment)\/(?:v3|v3alpha|v3beta|version|health)(?:\/|$)/.test(path))
+/** etcd's API is described by etcd. */
+const patterns = [...new Set(createApp().routes.map(({ path }) => path))]
+  .filter((path) => !/(?<!\/deployment)\/(?:v3|v3alpha|v3beta|version|health)(?:\/|$)/.test(path))
   // The files of the console are no part of the API.
-  .filter(({ path }) => !path.startsWith("/console"))
+  .filter((path) => !path.startsWith("/console"))
   // One of etcd's clients knows its own address of watches; under a group the address is ours alone.
-  .filter(({ path }) => path !== "/watch");
+  .filter((path) => path !== "/watch")
+  // These are middleware.
+  .filter((path) => path !== "/*" && path !== "/v1/tokens/:id/*");
+
+/** Each address lists its methods when it refuses another one. */
+const routes: { readonly method: string; readonly path: string }[] = [];
+beforeAll(async () => {
+  const client = new TestClient();
+  for (const path of patterns) {
+    const { headers } = await client.send("OPTIONS", path.replaceAll(/:\w+|\*/g, "x1"));
+    const methods = (headers.get("allow") ?? "unknown").split(", ");
+    routes.push(...methods.filter((method) => method !== "HEAD").map((method) => ({ method, path })));
+  }
+});
 
 function matches(pattern: string, path: string): boolean {
   const expression = pattern.replaceAll(/:\w+/g, "[^/]+").replaceAll("*", ".+");

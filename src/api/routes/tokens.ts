@@ -23,6 +23,7 @@ import {
 } from "../../cluster/system/tokens/token-store.ts";
 import { pageOfUsers } from "../../cluster/system/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
+import type { ApiApp } from "../base-app.ts";
 import {
   type ApiContext,
   enterRequest,
@@ -47,28 +48,28 @@ import {
   unlimited,
   warningOf,
 } from "../auth/token-request.ts";
-import { plainResource, type Resource, resource } from "./resource.ts";
+import { plainResource, resource } from "./resource.ts";
 
 const defaultOverlap = "1h";
 const maxOverlapMs = 90 * 24 * 60 * 60 * 1000;
 /** The maximum number of secrets that a token has while it is rotated. */
 const maxSecrets = 5;
 
-/** @param directory this isolate's cache of tokens. A token is dropped from it after each request about that token */
-export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
-  return [
-    (routes) =>
-      routes.use("/v1/tokens/:id/*", async (c, next) => {
-        await next();
-        directory.forget(c.req.param("id"));
-      }),
-    plainResource("/v1/token", { GET: showCaller }),
-    plainResource("/v1/tokens", { GET: administer(list), POST: administer(create) }),
-    plainResource("/v1/tokens/:id", { GET: administer(show), PATCH: administer(change), DELETE: administer(remove) }),
-    plainResource("/v1/tokens/:id/rotate", { POST: administer(rotate) }),
-    resource("/v1/users", { GET: listUsers }),
-  ];
+/** Drops a token from this isolate's cache after each request about that token. */
+export function forgetChangedTokens(app: ApiApp, directory: TokenDirectory): void {
+  app.use("/v1/tokens/:id/*", async (c, next) => {
+    await next();
+    directory.forget(c.req.param("id"));
+  });
 }
+
+export const tokenRoutes = [
+  plainResource("/v1/token", { GET: showCaller }),
+  plainResource("/v1/tokens", { GET: administer(list), POST: administer(create) }),
+  plainResource("/v1/tokens/:id", { GET: administer(show), PATCH: administer(change), DELETE: administer(remove) }),
+  plainResource("/v1/tokens/:id/rotate", { POST: administer(rotate) }),
+  resource("/v1/users", { GET: listUsers }),
+];
 
 /** Shows the rights of the caller. */
 function showCaller({ c }: RouteCall): Response {
