@@ -1,7 +1,6 @@
 /** Tests that the concurrent calls of `raftGroup` share requests if it has a Worker's `ctx`. */
 
 import { expect, test } from "vitest";
-import type { ApiError } from "../../../src/cluster/base/errors.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { type RaftGroup, raftGroup } from "../../../src/machines/group.ts";
 import type { Sql, StateMachine } from "../../../src/state-machine.ts";
@@ -35,7 +34,7 @@ test.each([
 ])("a burst to nodes of %s takes at most a request for ten calls", async (_, nodeClass) => {
   const writes = await burst(nodeClass, (group) => group.propose("same"));
   const reads = await burst(nodeClass, (group) => group.query());
-  expect(writes.results.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 128 }, (_, at) => at + 2));
+  expect(writes.results.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 128 }, (__, at) => at + 2));
   expect(reads.results).toEqual(Array<number>(128).fill(1));
   expect(Math.max(writes.requests, reads.requests)).toBeLessThanOrEqual(12);
 });
@@ -59,7 +58,7 @@ test("each call of a bundle gets its own result or error", () => {
       const send = (text: string, key?: string) =>
         groupOf(caller)
           .propose(text, { key })
-          .then(decode, ({ code, ambiguous, facts }: ApiError) => ({ code, ambiguous, facts }));
+          .then(decode, (error: unknown) => error);
       await send("paid", "order");
       return await Promise.all([send("paid", "order"), send("bad"), send("other", "order"), send("new"), send("bad")]);
     });

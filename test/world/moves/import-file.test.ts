@@ -5,7 +5,7 @@ import { expect, test, vi } from "vitest";
 import type { RaftClient } from "../../../src/client/index.ts";
 import { atSite } from "./scene.ts";
 
-function fileOf(folder: string, count: number, more = (_: number): object => ({})): string {
+function fileOf(folder: string, count: number, more: (at: number) => object): string {
   const rows = Array.from({ length: count }, (_, at) => ({ key: `a/${1000 + at}`, value: `${at}`, ...more(at) }));
   writeFileSync(`${folder}/keys.ndjson`, rows.map((row) => JSON.stringify(row)).join("\n"));
   return `${folder}/keys.ndjson`;

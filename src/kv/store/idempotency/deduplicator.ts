@@ -124,7 +124,8 @@ export class Deduplicator {
     const unknown = this.unknownAmong(lines);
     const inRuns = this.table.linesInRuns(lines.map(nameOf), timeMs);
     const haveRows = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
-    const decided = lines.slice(0, lines.findLastIndex((line, at) => haveRows[at] || inRuns.has(nameOf(line))) + 1);
+    const last = lines.findLastIndex((line, at) => haveRows[at] === true || inRuns.has(nameOf(line)));
+    const decided = lines.slice(0, last + 1);
     if (decided.length === 0) return [];
     const fading = this.table.fadingAmong(decided.map(nameOf), timeMs);
     // A line can have both a row and a place in a run, and the one that lasts longer counts.

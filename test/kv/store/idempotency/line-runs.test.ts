@@ -19,7 +19,7 @@ function storeWith(rules: number): TestStore {
 }
 
 /** The commands of a batch, as the Worker sends them. A line with a long result needs a row of its own. */
-function linesOf(name: string, count: number, isLong = (_: number): boolean => false): Command[] {
+function linesOf(name: string, count: number, isLong: (at: number) => boolean = () => false): Command[] {
   const keys = Array.from({ length: count }, (_, at) => `${name}/${at + 1}`);
   return keys.map((key, at) => ({
     body: txn([increment("n", "1"), ...(isLong(at) ? [range("long")] : [])]),
@@ -130,7 +130,8 @@ test.each(seeds({ share: 4, all: 300 }))("each line of a repeated batch takes ef
       const [before, known] = [revisionOf(store), batch.results.length];
       for (const result of apply(turn, random.pick([0, 500]))) {
         if (at >= known) batch.results.push(result);
-        if (isFresh || !isForgotten(result)) expect(result).toEqual(batch.results[at]);
+        const mayBeForgotten = !isFresh && isForgotten(result);
+        expect(result).toEqual(mayBeForgotten ? result : batch.results[at]);
         at += 1;
       }
       expect(revisionOf(store) - before).toBe(batch.results.length - known);
