@@ -6,17 +6,21 @@
  */
 
 import { afterEach, expect, test } from "vitest";
+import { encodeText } from "../../../src/bytes/records.ts";
 import { encodeEnvelope } from "../../../src/machines/envelope.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
 import type { CommittedCommand, Sql, StateMachine } from "../../../src/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
+import { seeds } from "../../support/extent.ts";
 import { setNextFormats } from "../../support/next-formats.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass } from "../class-node.ts";
 
 const released = (await loadReplicated("524590e7")) as unknown as { readonly exactlyOnce: typeof exactlyOnce };
+
+const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 afterEach(() => setNextFormats(false));
 
@@ -64,14 +68,14 @@ const commands: Door = {
   node: (isReleased, sql) =>
     nodeOf(sql, () => {
       createTickets(sql);
-      const take = ({ command }: CommittedCommand) => Buffer.from(takeTicket(sql, Number(Buffer.from(command))));
+      const take = ({ command }: CommittedCommand) => encodeText(takeTicket(sql, Number(decode(command))));
       return (isReleased ? released.exactlyOnce : exactlyOnce)(sql, { apply: (all) => all.map(take), query: (q) => q });
     }),
   propose: (_leader, calls, _timeMs, mayShare) =>
     calls.map(({ id, keptMs, bytes }) =>
-      encodeEnvelope({ id, fingerprint: new Uint8Array(16), keptMs, mayShare, command: Buffer.from(`${bytes}`) }),
+      encodeEnvelope({ id, fingerprint: new Uint8Array(16), keptMs, mayShare, command: encodeText(`${bytes}`) }),
     ),
-  text: (result) => Buffer.from(result.subarray(1)).toString(),
+  text: (result) => decode(result.subarray(1)),
 };
 
 const hosts = new WeakMap<StateMachine, ClassNode>();
@@ -124,7 +128,7 @@ class Group {
 
 const rowsOf = ({ sql }: Node): string[] =>
   ["SELECT kept_until_ms, entry, call, hex(result) FROM replicated_calls", "SELECT last FROM tickets"]
-    .flatMap((select) => sql.exec(select).toArray())
+    .flatMap((select) => sql.exec<Record<string, string | number>>(select).toArray())
     .map((row) => Object.values(row).join(" "));
 
 function callOf(slot: number, number: number, keptMs = 300_000, bytes = 1): Call {
@@ -161,13 +165,10 @@ function play(door: Door, seed: number, sharedOf4: number): { repeated: number; 
     for (const [at, call] of calls.entries()) {
       const [first, result] = [known.get(call), results[at]!];
       // An expired result may still be there.
-      if (first !== undefined && (timeMs <= first.untilMs || result === first.result)) {
-        expect(result).toBe(first.result);
-        repeated += 1;
-      } else {
-        expect(result).toBe(String((tickets += 1)).padEnd(call.bytes));
-        known.set(call, { result, untilMs: timeMs + call.keptMs });
-      }
+      const isRepeated = first !== undefined && (timeMs <= first.untilMs || result === first.result);
+      expect(result).toBe(isRepeated ? first.result : String((tickets += 1)).padEnd(call.bytes));
+      if (isRepeated) repeated += 1;
+      else known.set(call, { result, untilMs: timeMs + call.keptMs });
     }
     const other = pick(group.nodes);
     for (let steps = pick([0, 0, 1, 10]); steps > 0; steps -= 1) group.apply(other, pick([1, 2, 7, 100]));
@@ -193,7 +194,7 @@ const doors = [
 
 for (const [name, door] of doors) {
   test.each([0, 2, 4])(`a ${name} takes effect once on equal nodes, if %i of 4 batches may share rows`, (sharedOf4) => {
-    for (let seed = 1; seed <= 4; seed += 1) {
+    for (const seed of seeds({ share: 2, all: 8 })) {
       const { repeated, sharedRows } = play(door, seed, sharedOf4);
       expect(repeated).toBeGreaterThan(20);
       expect(sharedRows > 0).toBe(sharedOf4 > 0);
