@@ -41,12 +41,12 @@ export function drawCallId(): Uint8Array<ArrayBuffer> {
   return id;
 }
 
-export async function tagOf(content: Uint8Array | string): Promise<Uint8Array> {
+export async function hashTag(content: Uint8Array | string): Promise<Uint8Array> {
   return (await sha256(content)).subarray(0, tagBytes);
 }
 
 export async function tagsOf(key: string, sent: Uint8Array): Promise<KeyTags> {
-  return { id: await tagOf(key), fingerprint: await tagOf(sent) };
+  return { id: await hashTag(key), fingerprint: await hashTag(sent) };
 }
 
 export function reusedKey(what: "command" | "call", advice = ""): ApiError {
