@@ -6,6 +6,7 @@
  * object's group, and has the binding and the timeout.
  */
 
+import { drawCallId } from "../../cluster/client/call-keys.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Target } from "../../cluster/access/target.ts";
@@ -35,6 +36,9 @@ const namedGroups = new WeakMap<object, BoundedMap<string, true>>();
 const maxNamedGroups = 2000;
 const minPatienceMs = 5000;
 const maxPatienceMs = 3_600_000;
+const maxKeptMs = 7 * 86_400_000;
+/** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
+const keptLongerMs = 5 * 60_000;
 
 /** The client of the groups of one class. */
 export function clientOf(target: Target): ClusterClient {
@@ -61,6 +65,11 @@ export async function read(
       ? await cluster.queryNodes(target, { query, consistency })
       : await cluster.query(target, query);
   return decodeResult(answer.body);
+}
+
+/** Gives a call the id that makes its retries safe within the target's time. */
+export function withNewId({ timeoutMs }: Target, call: Sent<Call>): Sent<WriteCall> {
+  return { ...call, id: drawCallId(), keptMs: Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs };
 }
 
 /** Throws an `ApiError` if the call may not have taken effect. Then it can be repeated with the same id. */

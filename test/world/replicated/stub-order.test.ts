@@ -1,0 +1,157 @@
+/** Tests that the concurrent calls of one stub share round trips, and still take effect in their order. */
+
+import { expect, test } from "vitest";
+import { replicas } from "../../../src/replicated/caller/replicas.ts";
+import { replicate } from "../../../src/replicated/replicate.ts";
+import { Replicated } from "../../../src/replicated/replicated.ts";
+import { Random } from "../../sim/random.ts";
+import { seeds } from "../../support/extent.ts";
+import { Invocation } from "../../system/invocation.ts";
+import { Isolate } from "../../system/isolate.ts";
+import type { Rule } from "../../system/network.ts";
+import type { cartClass } from "../user.ts";
+import { inWorld, type World } from "../world.ts";
+
+/** The numbers that one caller has added, and the count of all callers' numbers. */
+interface Seen {
+  readonly own: readonly number[];
+  readonly total: number;
+}
+
+const table = "CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, caller TEXT, number INTEGER)";
+
+function seenIn(sql: Pick<SqlStorage, "exec">, caller: string): Seen {
+  const rows = sql.exec<{ caller: string; number: number }>("SELECT caller, number FROM notes ORDER BY id").toArray();
+  return { own: rows.filter((row) => row.caller === caller).map(({ number }) => number), total: rows.length };
+}
+
+class Notes extends Replicated {
+  static override reads = ["read"];
+
+  override onCreate(): void {
+    this.sql.exec(table);
+  }
+
+  add(caller: string, number: number): Seen {
+    this.sql.exec("INSERT INTO notes (caller, number) VALUES (?, ?)", caller, number);
+    return this.read(caller);
+  }
+
+  /** The caller takes it for a write. */
+  peek(caller: string): Seen {
+    return this.read(caller);
+  }
+
+  fail(caller: string, number: number): Seen {
+    throw new Error(JSON.stringify({ ...this.read(caller), undone: this.add(caller, number).total }));
+  }
+
+  read(caller: string): Seen {
+    return seenIn(this.sql as SqlStorage, caller);
+  }
+}
+
+class PlainNotes {
+  readonly #sql: SqlStorage;
+
+  constructor({ storage }: DurableObjectState) {
+    this.#sql = storage.sql;
+    this.#sql.exec(table);
+  }
+
+  add(caller: string, number: number): Seen {
+    this.#sql.exec("INSERT INTO notes (caller, number) VALUES (?, ?)", caller, number);
+    return this.peek(caller);
+  }
+
+  peek(caller: string): Seen {
+    return seenIn(this.#sql, caller);
+  }
+}
+
+type Method = "add" | "peek" | "fail" | "read";
+
+const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: Notes as unknown as typeof cartClass } as const;
+
+/** Returns a function that makes calls at once through one stub, in a request of a new isolate. */
+function callerIn(world: World, place: string, object: string, timeoutMs = 60_000) {
+  const name = world.nameIsolate(place);
+  const env = world.envOf(name);
+  const { actor } = new Isolate(name, env, world.timeline);
+  return (methods: readonly Method[], first = 0): Promise<(Seen | Error)[]> => {
+    world.timeline.current = actor;
+    return world.timeline.request.run(new Invocation(), () => {
+      const stub = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Notes>, env).get(object, { timeoutMs });
+      const thrown = (error: Error): Seen | Error =>
+        error.message.includes("undone") ? (JSON.parse(error.message) as Seen) : error;
+      return Promise.all(methods.map((method, at) => stub[method](place, first + at).catch(thrown)));
+    });
+  };
+}
+
+const times = (length: number, method: Method): Method[] => Array.from({ length }, () => method);
+
+/** What a plain object returns as `own` for these calls. */
+function expected(methods: readonly Method[]): number[][] {
+  return methods.map((_, at) => methods.slice(0, at + 1).flatMap((method, number) => (method === "add" ? number : [])));
+}
+
+test.each(["add", "read"] as const)("30 calls of %s through one stub take the time of a few", async (method) => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    await callerIn(world, "us", "notes")(["add"]);
+    await world.sleep(9000);
+    const call = callerIn(world, "as", "notes");
+    await call(["add", "read"]);
+    const oneMs = await world.timed(() => call([method]));
+    expect(await world.timed(() => call(times(30, method)))).toBeLessThan(8 * oneMs);
+  });
+});
+
+test.each(seeds({ share: 6, all: 40 }))(
+  "the calls of a stub keep their order beside another writer, late messages and crashes, seed %i",
+  async (seed) => {
+    const random = new Random(seed);
+    const isWrapped = seed % 3 === 0;
+    const kinds: Method[] = isWrapped ? ["add", "peek"] : ["add", "add", "peek", "fail", "read", "read"];
+    const methods = Array.from({ length: 16 }, () => times(1 + random.below(6), random.pick(kinds))).flat();
+    const nodeClass = isWrapped ? (replicate(PlainNotes) as unknown as typeof cartClass) : settings.nodeClass;
+    // A new object with the second name refuses calls until it has been sent that name.
+    const object = seed % 2 === 0 ? "notes" : "ada@example.com";
+    const outcomes = await inWorld({ ...settings, seed, nodeClass }, async (world) => {
+      world.timeline.isTracing = false;
+      const disturb: Rule = ({ what, way, from }) => {
+        if (way === "request" && what.includes("query")) return { kind: "arrives", afterMs: random.below(400) };
+        if (way !== "answer" || !what.includes("propose") || random.below(8) > 0) return null;
+        if (random.below(2) === 0) world.timeline.after(1, world.timeline.self, () => world.objects.get(from)?.crash());
+        return { kind: "lost", noticedAfterMs: 50 };
+      };
+      world.network.rules.add(disturb);
+      const [own, other] = [callerIn(world, "as", object), callerIn(world, "us", object)];
+      const made = own(methods);
+      for (const ended = made.then(() => true); (await Promise.race([ended, other(["add"])])) !== true;);
+      return await made;
+    });
+    // A wrapped class reports a read whose result was lost with its instance.
+    const isLost = (one: Seen | Error | undefined): boolean =>
+      isWrapped && /interrupted/i.test(String(Object(one).code ?? one));
+    const owns = outcomes.map((one, at) => (isLost(one) ? expected(methods)[at] : "own" in one ? one.own : one));
+    expect(owns).toEqual(expected(methods));
+    const totals = outcomes.flatMap((one) => ("total" in one ? one.total : []));
+    expect(totals).toEqual(totals.toSorted((one, other) => one - other));
+  },
+);
+
+test("after an outage, each call that has failed without ambiguity has had no effect", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    const call = callerIn(world, "as", "notes", 5000);
+    await call(["add"], -1);
+    const [outcomes] = await Promise.all([call(times(25, "add")), world.sleep(300).then(() => world.outage(12_000))]);
+    const [{ own }] = (await callerIn(world, "as", "notes")(["read"])) as [Seen];
+    const numbers = (test: (one: Seen | Error) => boolean): number[] =>
+      outcomes.flatMap((one, at) => (test(one) ? at : []));
+    const mayCount = numbers((one) => "own" in one || Object(one).ambiguous === true);
+    expect(numbers((one) => one instanceof Error)).not.toEqual([]);
+    expect(own).toEqual(expect.arrayContaining(numbers((one) => "own" in one)));
+    expect(own).toEqual([-1, ...mayCount.filter((at) => own.includes(at))]);
+  });
+});
