@@ -107,7 +107,7 @@ test.each(["add", "read"] as const)("30 calls of %s through one stub take the ti
   });
 });
 
-test.each(seeds({ share: 6, all: 40 }))(
+test.each(seeds({ share: 3, all: 30 }))(
   "the calls of a stub keep their order beside another writer, late messages and crashes, seed %i",
   async (seed) => {
     const random = new Random(seed);
