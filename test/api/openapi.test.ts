@@ -102,7 +102,7 @@ describe("the names that the API accepts", () => {
   const choicesOf = (name: string) => schemas[name]?.["anyOf"] as Schema[];
   const kinds = Object.assign({}, ...choicesOf("Operation").map(fieldsOf)) as Record<string, Schema>;
 
-  test.each([
+  test.each<readonly [string, readonly string[], Schema | undefined]>([
     ...Object.entries(accepted.operationFields).map(
       ([kind, names]) => [kind, names, kinds[kind] ?? schemas["Compare"]] as const,
     ),
