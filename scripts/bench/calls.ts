@@ -74,7 +74,8 @@ async function enter(chosen: readonly Load[], versions: Readonly<Record<string, 
 async function count({ load, worker, group, counts }: Contestant): Promise<void> {
   await load.wake(worker, group);
   await sleep(counts.length === 0 ? settleMs : 0);
-  counts.push(await worker.count(() => load.run(worker, group, load.count).then(() => sleep(settleMs))));
+  const settle = load.isDeferred ? worker.untilIdle : () => sleep(settleMs);
+  counts.push(await worker.count(() => load.run(worker, group, load.count).then(settle)));
 }
 
 async function time({ load, worker, group, usedMs }: Contestant): Promise<void> {

@@ -12,6 +12,8 @@ export interface Load {
   readonly count: number;
   /** The name of the load that does the same with a plain object. */
   readonly plain: string;
+  /** Whether the nodes write some of its rows later, such as the index of new keys. */
+  readonly isDeferred?: true;
   /** Creates or wakes the group, and changes nothing. */
   readonly wake: (worker: MeteredWorker, group: string) => Promise<unknown>;
   readonly run: (worker: MeteredWorker, group: string, count: number) => Promise<unknown>;
@@ -37,7 +39,7 @@ const calls: readonly (readonly [string, Kind, string, string])[] = [
   ["client: read", "store", "read", "read"],
 ];
 
-const newKeys = {
+const manyKeys = {
   kind: "store",
   plain: `plain object: write, ${atOnce}`,
   wake: (worker, group) => worker.send(`/read/${group}`),
@@ -57,14 +59,14 @@ export const loads: readonly Load[] = [
       };
     }),
   ),
-  { ...newKeys, name: `batch: one of ${burst} lines`, count: 10 * burst, run: batches(() => ({})) },
+  { ...manyKeys, name: `batch: one of ${burst} lines`, count: 10 * burst, run: batches(() => ({})) },
   {
-    ...newKeys,
+    ...manyKeys,
     name: `batch with an idempotency key: one of ${burst} lines`,
     count: 10 * burst,
     run: batches(() => ({ "idempotency-key": crypto.randomUUID() })),
   },
-  { ...newKeys, name: "raftctl import: one key", count: 2000, run: importKeys },
+  { ...manyKeys, name: "raftctl import: one key", count: 10_000, isDeferred: true, run: importKeys },
 ];
 
 /** Calls `work` so many times, at most `width` at once. */
@@ -76,8 +78,7 @@ export async function repeat(count: number, width: number, work: () => Promise<u
   await Promise.all(Array.from({ length: width }, loop));
 }
 
-function newEntries(count: number): { key: string; value: string }[] {
-  const prefix = crypto.randomUUID();
+function entriesOf(prefix: string, count: number): { key: string; value: string }[] {
   return Array.from({ length: count }, (_, at) => ({ key: `${prefix}.${at}`, value: "v".repeat(100) }));
 }
 
@@ -88,7 +89,7 @@ function linesOf(values: readonly object[]): string {
 function batches(headers: () => Record<string, string>): Load["run"] {
   return (worker, group, count) =>
     repeat(count / burst, 1, async () => {
-      const body = linesOf(newEntries(burst).map((put) => ({ put })));
+      const body = linesOf(entriesOf("line", burst).map((put) => ({ put })));
       const results = await worker.send(`/v1/groups/${group}/batch`, { body, headers: headers() });
       if (results.includes('"error"')) throw new Error(`a line of a batch failed: ${results}`);
     });
@@ -97,6 +98,6 @@ function batches(headers: () => Record<string, string>): Load["run"] {
 async function importKeys({ root, origin }: MeteredWorker, group: string, count: number): Promise<void> {
   const words = [join(root, "src/cli/main.ts"), "--url", origin, "--group", group, "import", "-", "--format=ndjson"];
   const imported = promisify(execFile)(process.execPath, words);
-  imported.child.stdin?.end(linesOf(newEntries(count)));
+  imported.child.stdin?.end(linesOf(entriesOf(crypto.randomUUID(), count)));
   await imported;
 }

@@ -96,6 +96,7 @@ export function metered<Env>(
       observe(meter, "fetch", countRequest);
     },
     count: () => (counts = { requests: 0, alarmsSet: 0, statements: {} }),
+    requests: () => counts?.requests,
     finish,
     skip: ({ number }) => (aheadMs += number),
   };

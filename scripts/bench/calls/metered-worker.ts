@@ -37,6 +37,8 @@ export interface MeteredWorker {
   /** Returns the body. Throws unless the request succeeds. */
   readonly send: (path: string, post?: { body: string; headers: Record<string, string> }) => Promise<string>;
   readonly count: (work: () => Promise<unknown>) => Promise<Counts>;
+  /** Waits until no object makes requests. It works only during a count. */
+  readonly untilIdle: () => Promise<void>;
   /** Waits until all groups are idle, and moves the clock past the expiry of their kept results. */
   readonly skipDay: () => Promise<unknown>;
   readonly usedMs: () => number;
@@ -74,6 +76,11 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     await work();
     return JSON.parse(await send("/finish")) as Counts;
   };
+  const untilIdle = async (): Promise<void> => {
+    const before = await send("/requests");
+    await sleep(silenceMs);
+    if ((await send("/requests")) !== before) await untilIdle();
+  };
   // A node keeps the functions that it finds at its start, so the meter comes first.
   await send("/install");
   return {
@@ -82,9 +89,10 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     send,
     usedMs,
     count,
+    untilIdle,
     async skipDay() {
       // A group that is awake does not follow a jump of the clock.
-      while ((await count(() => sleep(silenceMs))).requests > 0);
+      await count(untilIdle);
       await send(`/skip/clock/${25 * 3_600_000}`);
     },
     async stop() {

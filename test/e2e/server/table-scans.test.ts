@@ -35,11 +35,11 @@ test.concurrent.for(cases)(
     const worker = await startMetered(kind, { root: projectPath }, soonCompacted);
     onTestFinished(worker.stop);
     let number = 0;
+    const call = (action: string): Promise<string> => worker.send(`/${action}/one/${number++}`);
     const use = async (): Promise<void> => {
       for (const action of actions) {
-        const call = (): Promise<string> => worker.send(`/${action}/one/${number++}`);
-        await repeat(8, 1, call);
-        await repeat(48, 16, call);
+        await repeat(8, 1, () => call(action));
+        await repeat(48, 16, () => call(action));
       }
     };
     await use();
