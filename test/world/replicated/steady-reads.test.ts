@@ -18,7 +18,7 @@ class WideClass extends Replicated {
   static override reads = ["read"];
 
   override onCreate(): void {
-    createTables(this.sql as Sql);
+    createTables(this.sql);
   }
 
   read(): void {}

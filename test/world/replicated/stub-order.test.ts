@@ -47,7 +47,7 @@ class Notes extends Replicated {
   }
 
   read(caller: string): Seen {
-    return seenIn(this.sql as SqlStorage, caller);
+    return seenIn(this.sql, caller);
   }
 }
 
@@ -132,8 +132,8 @@ test.each(seeds({ share: 3, all: 30 }))(
       return await made;
     });
     // A wrapped class reports a read whose result was lost with its instance.
-    const isLost = (one: Seen | Error | undefined): boolean =>
-      isWrapped && /interrupted/i.test(String(Object(one).code ?? one));
+    const isLost = (one: Seen | Error): boolean =>
+      isWrapped && one instanceof Error && /interrupted/i.test(String("code" in one ? one.code : one.message));
     const owns = outcomes.map((one, at) => (isLost(one) ? expected(methods)[at] : "own" in one ? one.own : one));
     expect(owns).toEqual(expected(methods));
     const totals = outcomes.flatMap((one) => ("total" in one ? one.total : []));
@@ -147,9 +147,9 @@ test("after an outage, each call that has failed without ambiguity has had no ef
     await call(["add"], -1);
     const [outcomes] = await Promise.all([call(times(25, "add")), world.sleep(300).then(() => world.outage(12_000))]);
     const [{ own }] = (await callerIn(world, "as", "notes")(["read"])) as [Seen];
-    const numbers = (test: (one: Seen | Error) => boolean): number[] =>
-      outcomes.flatMap((one, at) => (test(one) ? at : []));
-    const mayCount = numbers((one) => "own" in one || Object(one).ambiguous === true);
+    const numbers = (passes: (one: Seen | Error) => boolean): number[] =>
+      outcomes.flatMap((one, at) => (passes(one) ? at : []));
+    const mayCount = numbers((one) => "own" in one || ("ambiguous" in one && one.ambiguous === true));
     expect(numbers((one) => one instanceof Error)).not.toEqual([]);
     expect(own).toEqual(expect.arrayContaining(numbers((one) => "own" in one)));
     expect(own).toEqual([-1, ...mayCount.filter((at) => own.includes(at))]);
