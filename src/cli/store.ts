@@ -148,8 +148,6 @@ export interface Store {
   readonly maxWrites: number;
   /** Makes writes in one request. In durable-raft each of them can fail alone, and in etcd they are one transaction. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
-  /** Like `writeMany` for writes of distinct keys, which may share a revision. That takes fewer rows. */
-  writeTogether?(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;
   /** Writes a value above `maxValueBytes`, if `writeMany` can't. Returns false if it has kept an existing key. */
   writeLarge?(record: FileRecord, keepExisting: boolean): Promise<boolean>;
   /** The keys with a prefix at one revision, with their lifetimes and the private keys that travel with them. */
