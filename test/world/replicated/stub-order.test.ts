@@ -89,6 +89,12 @@ function callerIn(world: World, place: string, object: string, timeoutMs = 60_00
   };
 }
 
+/** The network of a map has no rules of its own. */
+function disturbWith({ network }: World, rule: Rule): void {
+  const deliveryOf = network.deliveryOf.bind(network);
+  network.deliveryOf = (passage) => rule(passage) ?? deliveryOf(passage);
+}
+
 const times = (length: number, method: Method): Method[] => Array.from({ length }, () => method);
 
 /** What a plain object returns as `own` for these calls. */
@@ -125,7 +131,7 @@ test.each(seeds({ share: 3, all: 30 }))(
         if (random.below(2) === 0) world.timeline.after(1, world.timeline.self, () => world.objects.get(from)?.crash());
         return { kind: "lost", noticedAfterMs: 50 };
       };
-      world.network.rules.add(disturb);
+      disturbWith(world, disturb);
       const [own, other] = [callerIn(world, "as", object), callerIn(world, "us", object)];
       const made = own(methods);
       for (const ended = made.then(() => true); (await Promise.race([ended, other(["add"])])) !== true;);
@@ -153,5 +159,37 @@ test("after an outage, each call that has failed without ambiguity has had no ef
     expect(numbers((one) => one instanceof Error)).not.toEqual([]);
     expect(own).toEqual(expect.arrayContaining(numbers((one) => "own" in one)));
     expect(own).toEqual([-1, ...mayCount.filter((at) => own.includes(at))]);
+  });
+});
+
+test("a read that has overtaken an earlier one of its stub does not show an earlier state", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    const [own, other] = [callerIn(world, "us", "notes"), callerIn(world, "us", "notes")];
+    await other(["add"]);
+    await world.sleep(9000);
+    await other(["peek"]);
+    await own(["read"]);
+    const delaysMs = [400];
+    disturbWith(world, ({ what, way }) => {
+      const afterMs = way === "request" && what.includes("query") ? delaysMs.pop() : undefined;
+      return afterMs === undefined ? null : { kind: "arrives", afterMs };
+    });
+    const [seen] = await Promise.all([own(["read", "read"]), world.sleep(120).then(() => other(["add"]))]);
+    expect(seen).toMatchObject([{ total: 2 }, { total: 2 }]);
+  });
+});
+
+test("a wrapped class gets no batch, whose retry could repeat a read after a later write", async () => {
+  const nodeClass = replicate(PlainNotes) as unknown as typeof cartClass;
+  await inWorld({ ...settings, seed: 1, nodeClass }, async (world) => {
+    const call = callerIn(world, "us", "notes");
+    await call(["add"], -1);
+    const paths: string[] = [];
+    disturbWith(world, ({ what, way }) => {
+      if (way === "request" && what.includes("propose")) paths.push(what);
+      return null;
+    });
+    expect(await call(["peek", "add"])).toMatchObject([{ own: [-1] }, { own: [-1, 1] }]);
+    expect(paths).toHaveLength(2);
   });
 });
