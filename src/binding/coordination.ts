@@ -11,7 +11,7 @@ import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import type { Waiter, WaiterId } from "../cluster/coordination/waiter.ts";
-import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
+import { ApiError } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
@@ -21,6 +21,7 @@ import { textFromUtf8 } from "./entries.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 import { valueFrom } from "./bytes.ts";
 import { argumentFields, callerWording, withOptions } from "./rest-names.ts";
+import { storeRefusal } from "../cluster/store/refusals.ts";
 
 export type QueueKind = "locks" | "elections";
 

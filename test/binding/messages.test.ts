@@ -7,10 +7,11 @@ import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
 import { forbidden, noAccess } from "../../src/cluster/access/access.ts";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
-import { ApiError, inDoubt, storeRefusal } from "../../src/cluster/base/errors.ts";
+import { ApiError, inDoubt } from "../../src/cluster/base/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { largeValueAdvice } from "../../src/support/large-values.ts";
+import { storeRefusal } from "../../src/cluster/store/refusals.ts";
 
 /** Callers without types send anything. */
 const any = (value: unknown): never => value as never;

@@ -2,8 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { statusOf, StatusError } from "../../src/etcd/status.ts";
-import { ApiError, storeRefusal } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/cluster/base/errors.ts";
 import type { StoreRefusal } from "../../src/kv/model.ts";
+import { storeRefusal } from "../../src/cluster/store/refusals.ts";
 
 const told = (error: unknown): unknown[] => {
   const status = statusOf(error);

@@ -8,7 +8,7 @@ import type { KeyAtRevision } from "../../kv/query-model.ts";
 import { keyHas } from "../../kv/operations.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { closedStoreError, isLimitedToOnce } from "../../cluster/access/maintenance.ts";
-import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { holdsClaim } from "../../cluster/coordination/running-once.ts";
 import { readPastLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
@@ -17,6 +17,7 @@ import { type Parameters, refuseParameter } from "../parameters.ts";
 import { parseCount, parseLease } from "../parse.ts";
 import { jsonList, jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
+import { storeRefusal } from "../../cluster/store/refusals.ts";
 
 const leaseRule = "must be a 64-bit integer in decimal digits, and not 0";
 /** A shorter lease could expire before a renewal arrives from another continent. */

@@ -13,7 +13,7 @@ import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import type { QueuePosition } from "../../cluster/coordination/waiter.ts";
-import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
@@ -28,6 +28,7 @@ import { jsonResponse } from "../respond.ts";
 import { leaseInPath, leaseTtlMsOf } from "./leases.ts";
 import { keepAliveMs } from "./queues.ts";
 import { resource } from "./resource.ts";
+import { storeRefusal } from "../../cluster/store/refusals.ts";
 
 export const placeRoutes = [
   resource("/leases/:id/place", { POST: enterQueue }),

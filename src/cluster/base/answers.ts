@@ -2,8 +2,9 @@
 
 import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { decodeAnswer } from "../../kv/query-codec.ts";
-import { notUnderstood, storeRefusal } from "./errors.ts";
+import { notUnderstood } from "./errors.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
+import { storeRefusal } from "../store/refusals.ts";
 
 export type AnswerKind = QueryAnswer["status"];
 

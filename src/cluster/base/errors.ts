@@ -1,43 +1,8 @@
-/** Errors of the public API: codes, HTTP statuses and the messages that clients read. */
+/** Errors of the public API: their codes and HTTP statuses. */
 
-import { maxReadOperations } from "../../kv/codec.ts";
 import type { MembershipRefusalCode } from "../../protocol/membership.ts";
-import {
-  maxLeases,
-  maxOperations,
-  maxReadKeys,
-  maxRememberedResultBytes,
-  maxResponseBytes,
-  maxSessions,
-  maxTxnDepth,
-} from "../../kv/limits.ts";
-import type { StoreRefusal } from "../../kv/model.ts";
 import { logAccess } from "./log.ts";
 import type { Position } from "./position.ts";
-
-const storeStatus = {
-  duplicate_key: 400,
-  too_many_operations: 400,
-  answer_too_large: 400,
-  /** The requested revision was compacted. */
-  compacted: 410,
-  future_revision: 400,
-  lease_not_found: 404,
-  lease_exists: 409,
-  too_many_leases: 429,
-  key_not_found: 404,
-  not_a_number: 409,
-  number_overflow: 409,
-  number_below_min: 409,
-  number_above_max: 409,
-  idempotency_key_reused: 409,
-  session_expired: 409,
-  too_many_sessions: 429,
-  /** An earlier attempt took effect, but its result is no longer stored. */
-  result_forgotten: 410,
-  too_many_keys: 429,
-  quota_exceeded: 429,
-} as const satisfies Record<Exclude<StoreRefusal["reason"], "malformed" | "lease_of_others">, number>;
 
 export const membershipStatus = {
   invalid_change: 400,
@@ -82,7 +47,27 @@ const statusOf = {
   bookmark_lost: 409,
   group_deleted: 410,
   group_not_found: 404,
-  ...storeStatus,
+  duplicate_key: 400,
+  too_many_operations: 400,
+  answer_too_large: 400,
+  /** The requested revision was compacted. */
+  compacted: 410,
+  future_revision: 400,
+  lease_not_found: 404,
+  lease_exists: 409,
+  too_many_leases: 429,
+  key_not_found: 404,
+  not_a_number: 409,
+  number_overflow: 409,
+  number_below_min: 409,
+  number_above_max: 409,
+  idempotency_key_reused: 409,
+  session_expired: 409,
+  too_many_sessions: 429,
+  /** An earlier attempt took effect, but its result is no longer stored. */
+  result_forgotten: 410,
+  too_many_keys: 429,
+  quota_exceeded: 429,
   /** Other clients hold the lock or wait for it. */
   lock_held: 409,
   lock_not_held: 409,
@@ -223,28 +208,10 @@ export function inDoubt(error: ApiError): ApiError {
   return new ApiError(code, (terms) => `${error.messageIn(terms)} ${doubt}`, details);
 }
 
-/** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */
-const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expired", "result_forgotten"]);
-
 /** The error for a request beyond the rate of its token. */
 export function rateExceeded(limit: number, position?: Position): ApiError {
   const facts = { unit: "requests_per_second", limit };
   return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, { facts, position });
-}
-
-/** Turns a refusal of the store into an error. `revision` is the store's. */
-export function storeRefusal(refusal: StoreRefusal, details: ErrorDetails = {}, revision?: number): ApiError {
-  const { reason } = refusal;
-  const code = reason === "malformed" ? "unavailable" : reason === "lease_of_others" ? "forbidden" : reason;
-  const ambiguous = details.ambiguous === true || inconclusive.has(reason);
-  return new ApiError(code, refusalMessage(refusal, revision), { ...details, ambiguous, facts: factsOf(refusal) });
-}
-
-function factsOf(refusal: StoreRefusal): Readonly<Record<string, unknown>> {
-  if (refusal.reason === "compacted") return { compact_revision: refusal.compactRevision };
-  if (refusal.reason !== "quota_exceeded") return {};
-  const { unit, used, limit } = refusal;
-  return { unit, used, limit };
 }
 
 export function errorJson({ code, message, ambiguous, facts }: ApiError): object {
@@ -271,47 +238,6 @@ export function logBug(error: unknown): void {
 export function isMembershipRefusal(code: string): code is MembershipRefusalCode {
   return Object.hasOwn(membershipStatus, code);
 }
-
-function refusalMessage(refusal: StoreRefusal, revision?: number): ErrorMessage {
-  if (refusal.reason === "future_revision" && revision !== undefined) {
-    return `${messages.future_revision} The store is at revision ${revision}.`;
-  }
-  if (refusal.reason === "quota_exceeded") {
-    const { unit, used, limit } = refusal;
-    const advice = { keys: "Delete keys", bytes: "Delete keys", leases: "Revoke some", sessions: "Close some" }[unit];
-    return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. ${advice} first.`;
-  }
-  if (refusal.reason !== "compacted") return messages[refusal.reason];
-  // Released clients compare this message.
-  return `What was before revision ${refusal.compactRevision} is forgotten: history was compacted.`;
-}
-
-const answerMegabytes = maxResponseBytes / (1024 * 1024);
-
-const messages = {
-  malformed: "The nodes run another version, which does not support this request.",
-  duplicate_key: "A transaction can put a key only once, and cannot delete it as well.",
-  too_many_operations: `Transaction too large. Limits: ${maxOperations} compares or operations per list (nested ones count), ${maxTxnDepth} levels, ${maxReadOperations} in total; ${maxReadKeys} keys to compare, filter or sort if it also writes.`,
-  answer_too_large: `The response would exceed ${answerMegabytes} MiB, or ${maxRememberedResultBytes / 2 ** 20} MiB for a write with an idempotency key. Request fewer keys, or omit their values. In a transaction that also writes, a range sorted by value counts in full.`,
-  future_revision: "This revision is in the future.",
-  lease_not_found: "No such lease. It has expired, was revoked or never existed.",
-  lease_exists: "A lease with this id already exists. Choose another id, or omit it.",
-  lease_of_others: "You may not revoke this lease, because it belongs to another token or other keys depend on it.",
-  too_many_leases: `The store has reached its limit of ${maxLeases} leases. Revoke some, or share one lease among keys.`,
-  key_not_found: "There is no such key.",
-  not_a_number: "The value is not a 64-bit integer in decimal digits.",
-  number_overflow: "The sum does not fit into a 64-bit integer.",
-  number_below_min: "The sum would be less than min.",
-  number_above_max: "The sum would be greater than max.",
-  idempotency_key_reused: (terms) =>
-    `Another request has used this ${terms.idempotencyKey}. Choose a new key for each request.`,
-  session_expired: "The session has expired or never existed. An earlier attempt may have taken effect.",
-  too_many_sessions: `The store has reached its limit of ${maxSessions} sessions. Reuse sessions, or open them with a shorter ttl.`,
-  result_forgotten: (terms) =>
-    `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored, or a restore has undone it: read the current state.`,
-  too_many_keys: (terms) =>
-    `Too many writes with an ${terms.idempotencyKey} within two minutes, or too many unfinished deletions. Try again later.`,
-} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, ErrorMessage>;
 
 /** Ends a node's reason with a period. The first letter stays as it is: it may belong to a node's id. */
 export function withPeriod(reason: string): string {

@@ -9,13 +9,14 @@
 import { newWaiterId } from "../../kv/waiter-id.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { pause } from "../../support/time.ts";
-import { type ApiError, storeRefusal } from "../base/errors.ts";
+import type { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { OwnLease } from "./own-lease.ts";
 import { type Entered, type OwnWait, Place, type WaiterLease } from "./place.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import type { QueuePosition, Waiter } from "./waiter.ts";
+import { storeRefusal } from "../store/refusals.ts";
 
 export interface AcquireRequest {
   readonly value: Uint8Array;

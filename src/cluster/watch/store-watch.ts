@@ -18,12 +18,13 @@ import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../client/cluster-client.ts";
 import type { SubscribeOptions } from "../streams/subscription.ts";
 import { enterAs } from "../access/access.ts";
-import { ApiError, notUnderstood, storeRefusal } from "../base/errors.ts";
+import { ApiError, notUnderstood } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
 import type { Admit } from "../streams/node-stream.ts";
 import type { Target } from "../access/target.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
+import { storeRefusal } from "../store/refusals.ts";
 
 /** The read options apply to the state at the start of the watch. */
 export interface WatchOptions extends KeySpan, ReadOptions {

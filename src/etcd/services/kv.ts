@@ -4,7 +4,7 @@ import { type Found, foundIn } from "../../cluster/base/answers.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { Operation, RangeOperation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
-import { ApiError, hasCode, storeRefusal } from "../../cluster/base/errors.ts";
+import { ApiError, hasCode } from "../../cluster/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {
   ResponseHeader,
@@ -29,6 +29,7 @@ import {
   txnResponseOf,
 } from "../operations.ts";
 import { largeRange } from "./large-range.ts";
+import { storeRefusal } from "../../cluster/store/refusals.ts";
 
 /**
  * Reads a range of keys. A `serializable` request, in etcd's terms, may be answered from the local state of any node. A
