@@ -10,7 +10,7 @@ import { ApiError, returning } from "../cluster/base/errors.ts";
 import { askStatus } from "../cluster/members/node-status.ts";
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { type ChoiceRequest, disputePath } from "../protocol/disputes.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import { callOnce, explaining, persist } from "./transfer-calls.ts";
 
 /** How long a node may take for each byte of its snapshot, beyond the timeout. Distant nodes get about 1 MB a second. */

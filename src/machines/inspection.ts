@@ -7,7 +7,7 @@ import { readRecord } from "../cluster/system/groups/deletion.ts";
 import { parseJson } from "../protocol/json.ts";
 import { type Inspection, type RescueRequest, transferPath } from "../protocol/machine-exports.ts";
 import { type DeletedRefusal, memberRecord } from "../protocol/membership.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 
 export interface InspectedNode extends Inspection {
   readonly id: string;

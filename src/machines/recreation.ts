@@ -14,7 +14,7 @@ import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { encodeImport, transferPath, type TrialAnswer, trialPrefix } from "../protocol/machine-exports.ts";
 import { memberRecord } from "../protocol/membership.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import type { ExportSource } from "../replicated/transfer/export-reader.ts";
 import { readExport, tablesIn } from "./export.ts";
 import { type InspectedGroup, inspectGroup, silenceMs } from "./inspection.ts";

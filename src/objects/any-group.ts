@@ -27,8 +27,7 @@ import { replicatedBindings } from "../cluster/health/bindings.ts";
 import { boundClasses, classBindings, hasObjects } from "../cluster/objects/classes.ts";
 import { type Env, hasStore, nodesOf } from "../env.ts";
 import type { GroupKind } from "../protocol/calls.ts";
-import { groupEnvironment } from "../replicated/calls/deployment.ts";
-import { clientOf, hasClient } from "../replicated/calls/object-calls.ts";
+import { clientOf, groupEnvironment, hasClient } from "../cluster/client/binding-clients.ts";
 import { groupOf, isHashedName } from "../replicated/calls/object-names.ts";
 
 /** An existing group, with the client that reaches it. */

@@ -3,7 +3,8 @@
 import { ApiError } from "../cluster/base/errors.ts";
 import { putStream } from "../cluster/streams/export-bucket.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
-import { clientOf, withName } from "../replicated/calls/object-calls.ts";
+import { withName } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { decodeResult } from "../replicated/codec/call-codec.ts";
 import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";

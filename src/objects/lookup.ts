@@ -20,7 +20,7 @@ import type { ObjectBackup, ObjectEntry, Registry } from "../cluster/objects/reg
 import { exportFormats } from "../cluster/streams/export-frames.ts";
 import { type Target, within } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import type { BackupKind } from "./backup-kind.ts";
 import { classKind } from "./class-kind.ts";

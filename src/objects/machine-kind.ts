@@ -9,7 +9,7 @@ import { restoreGroup } from "../machines/restore.ts";
 import { parseJson } from "../protocol/json.ts";
 import { type ExportRequest, type NoticeKey, transferPath } from "../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import type { BackupKind, Cover } from "./backup-kind.ts";
 
 export const machineKind: BackupKind = {

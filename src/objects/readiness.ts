@@ -9,7 +9,7 @@ import { groupTarget } from "../cluster/access/target.ts";
 import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
 import { runsStore } from "../cluster/health/bindings.ts";
 import { surveyRegistries } from "../cluster/health/registered-groups.ts";
-import { clientOf } from "../replicated/calls/object-calls.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 import { anyGroupRequest, anyGroupResource, type NamedGroup } from "./any-group.ts";
 
 export const probeRoutes = [

@@ -14,8 +14,8 @@ import { monitorObject } from "../../protocol/monitor.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
 import { workerEnv } from "../base/runtime.ts";
-import { namespaceOf, probe } from "../calls/fan-out.ts";
-import { clientOf } from "../calls/object-calls.ts";
+import { probe } from "../calls/fan-out.ts";
+import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 
 interface Check {
   reason: string | null;

@@ -9,7 +9,8 @@
 import type { Target } from "../../cluster/access/target.ts";
 import { ApiError, returning } from "../../cluster/base/errors.ts";
 import { needsName } from "../calls/ids.ts";
-import { clientOf, withNewId } from "../calls/object-calls.ts";
+import { withNewId } from "../calls/object-calls.ts";
+import { clientOf } from "../../cluster/client/binding-clients.ts";
 import {
   type Call,
   type CallResult,

@@ -7,14 +7,10 @@
  */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
+import { groupEnvironment } from "../../cluster/client/binding-clients.ts";
 import { type Env, isNamespace } from "../../env.ts";
 import { hasId } from "../../node/base/own-binding.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
-
-/** The environment of a group whose nodes are objects of this class. */
-export function groupEnvironment(namespace: DurableObjectNamespace, env: object): Env {
-  return { ...env, RAFT_NODE: namespace };
-}
 
 /** The target of calls that are encoded for a replicated class, whose binding the user has named. */
 export function classTarget(...args: Parameters<typeof groupTarget>): Target {

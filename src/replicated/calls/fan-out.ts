@@ -17,6 +17,7 @@ import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { pause, withTimeout } from "../../support/time.ts";
+import { realBindings } from "../../cluster/client/binding-clients.ts";
 
 /**
  * If the called objects have at most this many nodes in total, such as six objects of three nodes, no probe is sent.
@@ -29,7 +30,6 @@ const maxPollMs = 50;
 /** The name of a group, or the promise of its hash. */
 type Group = string | Promise<string>;
 
-const bindings = new WeakMap<object, DurableObjectNamespace>();
 /** The nodes that have left a probe unanswered. Later probes prefer others. */
 const silent = new BoundedMap<string, true>(256);
 let present: FanOut | null = null;
@@ -45,14 +45,6 @@ export function joinFanOut(namespace: object, group: Group): FanOut {
   present ??= new FanOut();
   present.add(namespace, group);
   return present;
-}
-
-/**
- * Returns the real binding of a target, which `FanOut.guard` may have wrapped for one request. The isolate's caches use
- * it as their key.
- */
-export function namespaceOf({ env }: Target): DurableObjectNamespace {
-  return bindings.get(env.RAFT_NODE) ?? env.RAFT_NODE;
 }
 
 /** Resolves when the object has responded, which needs no other node. */
@@ -97,7 +89,7 @@ export class FanOut {
     };
     const jurisdiction = (name: DurableObjectJurisdiction): DurableObjectNamespace => namespace.jurisdiction(name);
     const guarded = { getByName, jurisdiction } as DurableObjectNamespace;
-    bindings.set(guarded, namespace);
+    realBindings.set(guarded, namespace);
     return { ...target, env: { ...target.env, RAFT_NODE: guarded } };
   }
 }

@@ -7,7 +7,6 @@
  */
 
 import { drawCallId } from "../../cluster/client/call-keys.ts";
-import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import {
@@ -25,12 +24,10 @@ import {
 } from "../codec/call-codec.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type BackupStatus, backupStatusMethod } from "../base/replicated-class.ts";
-import { namespaceOf } from "./fan-out.ts";
+import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 import { nameMethod, needsName } from "./ids.ts";
 import { internalPath } from "../../protocol/calls.ts";
 
-/** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
-const clients = new WeakMap<object, ClusterClient>();
 /** For each binding, the groups that are known to have their names. The name of such a group has 63 characters. */
 const namedGroups = new WeakMap<object, BoundedMap<string, true>>();
 const maxNamedGroups = 2000;
@@ -39,19 +36,6 @@ const maxPatienceMs = 3_600_000;
 const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
-
-/** The client of the groups of one class. */
-export function clientOf(target: Target): ClusterClient {
-  const namespace = namespaceOf(target);
-  const known = clients.get(namespace) ?? new ClusterClient();
-  clients.set(namespace, known);
-  return known;
-}
-
-/** Whether this isolate has called a group of this binding. */
-export function hasClient(namespace: DurableObjectNamespace): boolean {
-  return clients.has(namespace);
-}
 
 export async function read(
   target: Target,
@@ -113,26 +97,6 @@ async function sendName(target: Target, name: string): Promise<void> {
 /** Replicates a command that can be repeated. */
 export async function propose(target: Target, command: Uint8Array): Promise<void> {
   await clientOf(target).propose(target, command, true);
-}
-
-/**
- * The messages of `ApiError`s give advice for users of the HTTP API. Returns a function that rethrows an error with
- * that `advice` replaced by `instead`, which suits the user of a stub.
- */
-export function reworded(advice: RegExp, instead: string): (error: unknown) => never {
-  return (error) => {
-    if (!(error instanceof ApiError)) throw error;
-    const message = error.message.replace(advice, instead);
-    throw message === error.message ? error : new ApiError(error.code, message, error);
-  };
-}
-
-/**
- * Like `reworded`, for the sentence in which `ClusterClient` recommends an `Idempotency-Key`. Only the HTTP API
- * has that header.
- */
-export function advising(instead: string): (error: unknown) => never {
-  return reworded(/[^.]*Idempotency-Key[^.]*\.$/, ` ${instead}`);
 }
 
 /** How often a caller that waits checks on its node, and how long that node has to respond. */

@@ -12,7 +12,7 @@ import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import { ClientCalls } from "./client-messages.ts";
-import { clientOf } from "../calls/object-calls.ts";
+import { clientOf } from "../../cluster/client/binding-clients.ts";
 import { encodeAttendance } from "./presence.ts";
 import type { Clients } from "../base/replicated-class.ts";
 

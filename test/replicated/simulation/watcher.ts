@@ -3,7 +3,7 @@
 import { groupTarget } from "../../../src/cluster/access/target.ts";
 import type { Env } from "../../../src/env.ts";
 import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
-import { clientOf } from "../../../src/replicated/calls/object-calls.ts";
+import { clientOf } from "../../../src/cluster/client/binding-clients.ts";
 import type { Isolate } from "./application.ts";
 
 interface Frame {
