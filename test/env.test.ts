@@ -1,7 +1,8 @@
 /** Validation of the timing, the log limits and the history limit in wrangler.toml. */
 
 import { describe, expect, test } from "vitest";
-import { readHistoryLimit, readLogLimits, readRepair } from "../src/env.ts";
+import { readLogLimits, readRepair } from "../src/env.ts";
+import { readHistoryLimit } from "../src/kv/retention.ts";
 import { readTiming } from "../src/settings/timing.ts";
 
 const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };

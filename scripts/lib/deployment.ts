@@ -6,7 +6,7 @@ import { parse } from "smol-toml";
 import { readMembers } from "../../src/env.ts";
 import { firstVariables } from "../../src/local/first-variables.ts";
 import type { MemberSpecification } from "../../src/protocol/calls.ts";
-import { isObject } from "../../src/protocol/json.ts";
+import { isObject } from "../../src/bytes/json.ts";
 
 export { generateMembers } from "../../src/local/stored-members.ts";
 

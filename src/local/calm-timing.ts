@@ -1,6 +1,6 @@
 /** The timing of a cluster in a test, on which a busy machine causes no election. */
 
-import { isObject } from "../protocol/json.ts";
+import { isObject } from "../bytes/json.ts";
 import { deployedProtocol, type Timing } from "../settings/timing.ts";
 
 /**

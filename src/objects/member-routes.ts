@@ -6,7 +6,7 @@ import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange, TransferAnswer } from "../protocol/membership.ts";
 import { notUnderstood } from "../cluster/base/errors.ts";
 import { idRule, readChanges, readFields, readId } from "../api/members-request.ts";
-import { parseJson } from "../protocol/json.ts";
+import { parseJson } from "../bytes/json.ts";
 import { readNewestStatus } from "../cluster/members/node-status.ts";
 import { refuseParameter } from "../api/parameters.ts";
 import { jsonResponse } from "../api/respond.ts";

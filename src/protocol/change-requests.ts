@@ -6,7 +6,7 @@
  * form of a body. The leader decides whether the change is possible.
  */
 
-import { fieldsIn, isCount, isObject, parseJson } from "./json.ts";
+import { fieldsIn, isCount, isObject, parseJson } from "../bytes/json.ts";
 import type { ChangeRequest, RequestedChange, TransferRequest } from "./membership.ts";
 
 export function readChangeRequest(body: Uint8Array): ChangeRequest | string {

@@ -3,7 +3,7 @@
  * follow.
  */
 
-import { isObject } from "../protocol/json.ts";
+import { isObject } from "../bytes/json.ts";
 import { settingError, warnOfUnknown } from "./setting-error.ts";
 
 export interface FieldRule<Value> {

@@ -6,7 +6,7 @@
  * has a value of that setting's kind. A member's unknown field counts if its name or its value suggests a placement.
  */
 
-import { isObject } from "../protocol/json.ts";
+import { isObject } from "../bytes/json.ts";
 
 const memberFields = ["id", "role", "locationHint"];
 

@@ -6,7 +6,7 @@
  * becomes quiescent, which means that it stops its heartbeats so that its objects can leave memory.
  */
 
-import { isObject } from "../protocol/json.ts";
+import { isObject } from "../bytes/json.ts";
 import { settingError, type Warn, warnOfUnknown } from "./setting-error.ts";
 
 export interface TimingVariables {

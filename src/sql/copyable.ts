@@ -1,6 +1,6 @@
 /** Refuses the definitions of a user's state machine that no snapshot could copy. */
 
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import type { DefinitionChange } from "./definition-changes.ts";
 import { hasTable, isVirtual, machineTables, optionOf, storesRows } from "./definitions.ts";
 import { isLocalName, refuseHidingNames } from "./own-names.ts";

@@ -9,7 +9,7 @@
  */
 
 import { folded, tokensOf } from "./tokens.ts";
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import { deleteWithoutActions } from "./forced-deletion.ts";
 import { isLocalName, triggerPrefix } from "./own-names.ts";
 import {

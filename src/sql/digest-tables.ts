@@ -7,13 +7,24 @@
  * lists the key and the columns of one table that go into the hash.
  */
 
-import type { DigestPart, Sql, SqlRow } from "../state-machine.ts";
+import type { Sql, SqlRow } from "./sql.ts";
 import { machineTables } from "./definitions.ts";
 import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
 import { keptResultsTable } from "./own-names.ts";
 import { RowHash } from "./row-hash.ts";
 import { quoted, readSchema, readShape } from "./table-shape.ts";
+
+/** The digest of one part of a state (`StateMachine.digest`). The texts travel in a header, so keep them short. */
+export interface DigestPart {
+  /** Only digests of the same version are compared. Change it when equal states get other digests. */
+  readonly version: string;
+  readonly value: string;
+  /** Where the next part begins. Empty after the last one. */
+  readonly next: string;
+  /** About how many short rows could have been read in the same time. */
+  readonly work: number;
+}
 
 /**
  * Lets a state machine add further values to the hash that belong to these rows, such as their entries in its own

@@ -7,7 +7,7 @@
  * cast to a lossless form. `insertExact` casts them back.
  */
 
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import { insertRows, type RowTarget, type Value } from "./insert-rows.ts";
 
 /** A text that is not valid UTF-8, such as one that was cut inside an emoji. */

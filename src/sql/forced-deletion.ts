@@ -6,7 +6,7 @@
  * `dropDefinitions` falls back on this module then.
  */
 
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import { listed, quoted } from "./table-shape.ts";
 
 const child = quoted("raft_staged_ (child)");

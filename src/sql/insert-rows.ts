@@ -6,7 +6,7 @@
  * commands for it.
  */
 
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "./sql.ts";
 
 export type Value = SqlValue | Uint8Array;
 

@@ -11,7 +11,7 @@ import { compareKey, quoted, type TableShape } from "./table-shape.ts";
 import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
 import { tokensOf } from "./tokens.ts";
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 
 type Row = readonly Exact[];
 

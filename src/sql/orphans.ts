@@ -7,7 +7,7 @@
  */
 
 import { quoted } from "./table-shape.ts";
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 
 /** How many rows lack their parents, for the tables that have such rows. */
 export type Orphans = ReadonlyMap<string, number>;

@@ -5,7 +5,7 @@
  * unlike `crypto.subtle`, so it can run within a transaction.
  */
 
-import type { SqlValue } from "../state-machine.ts";
+import type { SqlValue } from "./sql.ts";
 
 const float = new Float64Array(1);
 const halves = new Int32Array(float.buffer);

@@ -9,11 +9,10 @@
  * unique index: an SQL condition that matches them.
  */
 
-import { assert } from "../raft/assert.ts";
 import { type Affinity, affinityOf, type Exact, joined, placeholderOf, type ReadColumn } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
 import { folded, type Token, tokensOf } from "./tokens.ts";
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import { isLocalName } from "./own-names.ts";
 
 export interface TableShape {
@@ -62,7 +61,7 @@ const rowidNames = ["rowid", "_rowid_", "oid"];
 export function readShape(sql: Sql, name: string): TableShape {
   const entries = readSchema(sql, name);
   const created = entries.find(({ type }) => type === "table")?.sql;
-  assert(created !== undefined, `the table ${name} is missing`);
+  if (created === undefined) throw new Error(`the table ${name} is missing`);
   const tokens = tokensOf(created);
   const all = sql
     .exec<Column>(
@@ -76,8 +75,10 @@ export function readShape(sql: Sql, name: string): TableShape {
   const alias = primary.length === 0 ? all.find(({ pk }) => pk > 0)?.name : undefined;
   const rowid = alias ?? rowidNames.find((free) => !all.some((column) => folded(column.name) === free));
   const key = hasRowid ? [rowid ?? ""] : [...new Set(primary.map((part) => part.name ?? ""))];
-  assert(!hasRowid || rowid !== undefined, `the table ${name} has columns with all three names of the rowid`);
-  assert(key.length <= maxKeyColumns, `the primary key of ${name} has more than ${maxKeyColumns} columns`);
+  if (hasRowid && rowid === undefined) {
+    throw new Error(`the table ${name} has columns with all three names of the rowid`);
+  }
+  if (key.length > maxKeyColumns) throw new Error(`the primary key of ${name} has more than ${maxKeyColumns} columns`);
   const collates = !hasRowid && tokens.some((token) => token.key === "collate");
   const collationOf = (column: string): string => primary.find((part) => part.name === column)?.collation ?? "";
   const unique = readConflicts(parts, all, entries);

@@ -5,7 +5,7 @@
  * So its rows travel as a copy in an ordinary table. The receiver inserts them from there.
  */
 
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "./sql.ts";
 import { moduleOf, recreating } from "./definitions.ts";
 import { readSizes, sizeOfRow } from "./key-ranges.ts";
 import { listed, quoted, type SchemaEntry } from "./table-shape.ts";

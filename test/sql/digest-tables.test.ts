@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { digestShapes, digestTables, readExactShape, readShapes } from "../../src/sql/digest-tables.ts";
-import type { DigestPart, Sql, SqlRow } from "../../src/state-machine.ts";
+import type { DigestPart } from "../../src/sql/digest-tables.ts";
+import type { Sql, SqlRow } from "../../src/sql/sql.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
 const tables = ["pairs", "empty", "files"];

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { decodeHex, encodeHex } from "../../src/bytes/hex.ts";
 import { type Cell, operators, type RowFilter, type RowsPage } from "../../src/protocol/tables.ts";
-import { readRowsPage } from "../../src/sql/row-pages.ts";
-import { listTables } from "../../src/sql/shown-tables.ts";
-import type { Sql } from "../../src/state-machine.ts";
+import { readRowsPage } from "../../src/node/tables/row-pages.ts";
+import { listTables } from "../../src/node/tables/shown-tables.ts";
+import type { Sql } from "../../src/sql/sql.ts";
 import { cellText } from "../../src/support/table-text.ts";
 import { Random } from "../sim/random.ts";
 import { drawTable, exactly, pick, quote, relatedTables, virtualTables } from "../support/drawn-tables.ts";

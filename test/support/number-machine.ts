@@ -1,6 +1,8 @@
 /** A state machine that appends numbers to a list, and sends each to its subscribers with its position. */
 
-import type { CommittedCommand, Sink, Sql, StateMachine, Subscription } from "../../src/state-machine.ts";
+import type { Sink, Subscription } from "../../src/node/contract/streams.ts";
+import type { Sql } from "../../src/sql/sql.ts";
+import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 
 /** The request of a subscriber. */
 export interface NumbersRequest {

@@ -12,7 +12,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { encodeBase64 } from "../../src/bytes/base64.ts";
-import type { SqlValue } from "../../src/state-machine.ts";
+import type { SqlValue } from "../../src/sql/sql.ts";
 import { NodeSql, type SqlObserver } from "./node-sql.ts";
 
 export interface Rows {

@@ -8,7 +8,7 @@ import { Applier } from "../../src/node/turn/applier.ts";
 import { Driver } from "../../src/node/turn/driver.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { ReadIndexQueue } from "../../src/raft/read-index-queue.ts";
-import type { Sql } from "../../src/state-machine.ts";
+import type { Sql } from "../../src/sql/sql.ts";
 import { Backoff } from "../../src/support/time.ts";
 import { patchMethod, type Undo } from "../sim/patch.ts";
 import { RowCount, RowMeter } from "../support/row-meter.ts";

@@ -6,7 +6,8 @@ import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
-import type { Sql, StateMachine } from "../../src/state-machine.ts";
+import type { Sql } from "../../src/sql/sql.ts";
+import type { StateMachine } from "../../src/state-machine.ts";
 import { faults } from "./faults.ts";
 
 /** The calls of the current event, including those from its promises and timers. */

@@ -3,7 +3,8 @@
 import { env } from "cloudflare:workers";
 import type { Env } from "../../src/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-import type { CommittedCommand, Sql, StateMachine } from "../../src/state-machine.ts";
+import type { Sql } from "../../src/sql/sql.ts";
+import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import { faultyNetwork } from "./faulty-node.ts";
 import { faults } from "./faults.ts";

@@ -2,7 +2,8 @@
 
 import { ClusterClient, exactlyOnce, raftGroup, readMembers, ReplicatedObject } from "../../../src/index.ts";
 import type { Env } from "../../../src/env.ts";
-import type { Sql, StateMachine } from "../../../src/state-machine.ts";
+import type { Sql } from "../../../src/sql/sql.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
 import { addOne, createCounter, totalOf } from "./counter.ts";
 import { metered } from "./meter.ts";
 

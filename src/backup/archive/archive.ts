@@ -20,7 +20,7 @@
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { endedEarly } from "../../api/body/body.ts";
 import { ApiError, ignoring } from "../../cluster/base/errors.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import {
   type Backup,
   type Changes,

@@ -27,7 +27,7 @@ import { isIdentifier, systemGroup } from "../../env.ts";
 import type { Compare } from "../../kv/model.ts";
 import { keyHas, keysWithPrefix } from "../../kv/operations.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
-import { encodeJson } from "../../protocol/json.ts";
+import { encodeJson } from "../../bytes/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Archive } from "../archive/archive.ts";
 import { hasContent, visitItems } from "../import/comparison.ts";

@@ -7,18 +7,17 @@
  * group in which the deployment stores its own data, such as tokens and the directory of groups.
  */
 
+import { type AccessSettings, readAccessSettings } from "./access-settings.ts";
 import {
-  type AccessSettings,
   type Env,
   isIdentifier,
-  readAccessSettings,
-  readHistoryLimit,
   readLogLimits,
   readMembers,
   readRepair,
   readStoreLimit,
   systemGroup,
 } from "../../env.ts";
+import { readHistoryLimit } from "../../kv/retention.ts";
 import { readTiming } from "../../settings/timing.ts";
 import { ownText } from "../../support/own-text.ts";
 import type { LibraryMachine, MemberSpecification } from "../../protocol/calls.ts";

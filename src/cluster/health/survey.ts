@@ -14,7 +14,7 @@
 import { type Env, isIdentifier, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { internalPath } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";

@@ -10,7 +10,7 @@ import { parsePartition, type Partition, partitionMark, partitionName } from "..
 import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { mayRememberData } from "../../support/known-data.ts";
 import { ApiError, notUnderstood } from "../base/errors.ts";

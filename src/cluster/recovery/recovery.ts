@@ -8,7 +8,7 @@
  */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import {
   epochOf,
   memberRecord,

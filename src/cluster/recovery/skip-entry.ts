@@ -14,7 +14,7 @@ import {
   type SkippedEntries,
   type SkipRequest,
 } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import { authorized, requireRole } from "../access/access.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";

@@ -4,7 +4,7 @@
  * Tests and developers call it as `/_durable-raft/network`, in a local cluster that emulates Cloudflare's network.
  */
 
-import { isObject, parseJson } from "../../protocol/json.ts";
+import { isObject, parseJson } from "../../bytes/json.ts";
 import { isRegion, regions } from "./rules.ts";
 import { type Faults, refusals, regionFaults, world } from "./world.ts";
 

@@ -7,7 +7,7 @@
  */
 
 import { utf8Bytes } from "../../bytes/records.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { Content } from "./mvcc/key-state.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** One watch: its request, its progress, and its connection. */
 
-import type { Sink } from "../../state-machine.ts";
+import type { Sink } from "../../node/contract/streams.ts";
 import type { WatchMessage, WatchRequest } from "../watch-model.ts";
 import { keyRange, type KeyRange } from "../key-text.ts";
 import { encodeEnd, encodeMessage } from "./messages.ts";

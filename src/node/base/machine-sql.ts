@@ -8,7 +8,7 @@
 
 import { keptResultsTable } from "../../sql/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../sql/sql.ts";
 import { messageOf } from "./refusals.ts";
 
 export type Bindings = readonly (SqlValue | Uint8Array)[];

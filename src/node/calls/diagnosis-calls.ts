@@ -8,7 +8,7 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import type { DiagnosisAnswer, DiagnosisRequest } from "../../protocol/diagnosis.ts";
-import { fieldsIn } from "../../protocol/json.ts";
+import { fieldsIn } from "../../bytes/json.ts";
 import { blockEndsLater } from "../../support/observed.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";

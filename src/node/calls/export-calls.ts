@@ -12,7 +12,7 @@
 
 import { concatenate, unlessMalformed } from "../../bytes/records.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../bytes/json.ts";
 import {
   decodeImport,
   type ExportDescription,

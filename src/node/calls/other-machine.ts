@@ -11,7 +11,8 @@
 import { internalHeader } from "../../protocol/calls.ts";
 import { machineTables } from "../../sql/definitions.ts";
 import { isOfStore, keptResultsTable } from "../../sql/own-names.ts";
-import type { Sql, StateMachine } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
+import type { StateMachine } from "../../state-machine.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
 import type { Node } from "../node.ts";
 import { machinePaths } from "./client-calls.ts";

@@ -8,7 +8,7 @@
 
 import { concatenate, unlessMalformed } from "../../bytes/records.ts";
 import { type Env, hintById, readStoreLimit } from "../../env.ts";
-import { fieldsIn, parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../bytes/json.ts";
 import {
   decodeImport,
   type ExportDescription,

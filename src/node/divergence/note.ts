@@ -9,7 +9,7 @@
 
 import { encodeText } from "../../bytes/records.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
-import { fieldsIn, isCount, parseJson } from "../../protocol/json.ts";
+import { fieldsIn, isCount, parseJson } from "../../bytes/json.ts";
 
 /** The digest of one part of a state. */
 export interface Digest {

@@ -18,7 +18,7 @@ import {
 } from "../../sql/statement.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type Bindings, RefusedUse } from "../base/machine-sql.ts";
 import { messageOf } from "../base/refusals.ts";

@@ -10,7 +10,7 @@
 
 import { type Env, identifiersIn, readMembers } from "../../env.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import {
   epochOf,
   type Founding,

@@ -14,10 +14,10 @@
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../bytes/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { messageOf } from "../base/refusals.ts";
 import type { Identity } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";

@@ -6,7 +6,7 @@
  * that. `LifecycleCalls.recover` calls this module, and so does the restore of an export.
  */
 
-import { fieldsIn } from "../../protocol/json.ts";
+import { fieldsIn } from "../../bytes/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
 import { messageOf } from "../base/refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";

@@ -18,7 +18,7 @@ import {
   type Refusal,
   unlistedMessage,
 } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";

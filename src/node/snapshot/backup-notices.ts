@@ -12,7 +12,7 @@ import type { Raft } from "../../raft/raft.ts";
 import { hasTable } from "../../sql/definitions.ts";
 import { backupRecordView } from "../../sql/own-names.ts";
 import { literal } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 interface BackupRecord {
   /** The last entry that a backup includes, or 0. It is also the round of the next notice. */

@@ -9,7 +9,7 @@ import { hasTable, isVirtual, withKeyIndexes } from "../../sql/definitions.ts";
 import { joined, maxValues } from "../../sql/exact.ts";
 import { asidePrefix } from "../../sql/own-names.ts";
 import { dropAll, hasRows, quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { stagedPrefix } from "./table-staging.ts";
 
 /** Saves the rows of a table that its staged copy lacks, or has with other values. */

@@ -10,7 +10,7 @@ import { type Definition, hasTable, storesRows } from "../../sql/definitions.ts"
 import { keptResultsTable, stateRecordView } from "../../sql/own-names.ts";
 import { literal, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 /** What a snapshot tells its receiver. All names are in the form in which SQLite compares them. */
 export interface Past {

@@ -8,7 +8,7 @@
 
 import { insertExact, maxValues } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { RowBlock } from "../../sql/page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
 import { hasRows, listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";

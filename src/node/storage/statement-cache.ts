@@ -6,7 +6,7 @@
  * through this wrapper, which estimates that memory for the node's limit on its caches.
  */
 
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../sql/sql.ts";
 import type { Cache } from "../../support/memory.ts";
 
 /** workerd keeps the most recent texts in the heap, up to this length together (`SQL_STATEMENT_CACHE_MAX_SIZE`, 2026-12). */

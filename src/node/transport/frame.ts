@@ -9,7 +9,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../bytes/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import { readConfiguration, readEntries, writeConfiguration, writeEntries } from "../storage/entry-codec.ts";

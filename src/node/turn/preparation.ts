@@ -12,7 +12,8 @@
 
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { FreeSpace, NextEntry, StateMachine } from "../../state-machine.ts";
+import type { FreeSpace, NextEntry } from "../contract/preparation.ts";
+import type { StateMachine } from "../../state-machine.ts";
 import type { Applier } from "./applier.ts";
 import { Budget } from "./budget.ts";
 import type { Scheduler } from "./scheduler.ts";

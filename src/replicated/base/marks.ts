@@ -8,7 +8,7 @@
  */
 
 import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 export function readMark(sql: Sql, name: string): number | undefined {
   if (!exists(sql)) return undefined;

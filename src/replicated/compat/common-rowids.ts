@@ -8,7 +8,7 @@
  */
 
 import { listed, quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 const rowidsPerStatement = 50_000;

@@ -9,7 +9,7 @@
  */
 
 import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import { encodeForPut } from "../codec/values.ts";
 

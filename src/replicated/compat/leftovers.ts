@@ -9,7 +9,7 @@
 
 import { isVirtual } from "../../sql/definitions.ts";
 import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import { keyedTables, shareRowids } from "./common-rowids.ts";
 import { modeTable, withQuietTrigger } from "../tables/fence.ts";

@@ -11,7 +11,7 @@
  * effect that it has had, and a restore leaves marks as they are.
  */
 
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 

@@ -11,7 +11,7 @@
  */
 
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
 import { isHalfRestored } from "../base/marks.ts";

@@ -8,7 +8,7 @@
  */
 
 import type { Value } from "../../sql/insert-rows.ts";
-import type { SqlCursor, SqlRow } from "../../state-machine.ts";
+import type { SqlCursor, SqlRow } from "../../sql/sql.ts";
 import { lacksDefinition } from "../compat/missed-definitions.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor, skipRows } from "../tables/read-cursor.ts";

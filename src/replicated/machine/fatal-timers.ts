@@ -10,7 +10,7 @@
  */
 
 import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 /**
  * This table is not replicated. It has a row while a watched method runs, and during the pause after one that has

@@ -6,7 +6,7 @@
  */
 
 import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 /** This table is not replicated. A node creates it when it first has version 2 or a later one. */
 const table = "raft_watch_version";

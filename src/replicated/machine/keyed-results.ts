@@ -8,7 +8,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { ByteReader, ByteWriter } from "../../bytes/records.ts";
 import { keyKeptMs, type KeyTags, tagBytes } from "../../cluster/client/call-keys.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { latestCopy } from "../base/marks.ts";
 import { encodeKeyRefusal, hasReturned, nameOfCall } from "../codec/call-codec.ts";
 import type { KeptResults } from "./kept-results.ts";

@@ -5,7 +5,7 @@
  * `ClassMachine` offers each query to `libraryRead` before it looks for a method of the class.
  */
 
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { backupStatusMethod, type ReplicatedClass } from "../base/replicated-class.ts";
 import { findEntry, indexMethod } from "../calls/id-index.ts";

@@ -7,7 +7,7 @@
  */
 
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
 
 const names = ["attendance", "effects", "imports", "messages", "pieces", "presence", "schedules", "targets"].map(
   (name) => `replicated_${name}`,

@@ -6,7 +6,7 @@
  * last one completes the record.
  */
 
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { decodeRecord, type Piece, type WholeRecord } from "./log-record.ts";
 
 export class Pieces {

@@ -6,7 +6,7 @@
  * storage are a "reserve", which keeps deletions and the library's own records possible.
  */
 
-import type { FreeSpace } from "../../state-machine.ts";
+import type { FreeSpace } from "../../node/contract/preparation.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import type { Change } from "../tables/change.ts";
 

@@ -7,7 +7,7 @@
  */
 
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
 import { failureOf, isStorageFailure, StorageFailure } from "../base/replicated-class.ts";
 
 /**

@@ -12,7 +12,7 @@
  */
 
 import { maxFullMs } from "../../node/streams/unread-bytes.ts";
-import type { Sink, Subscription } from "../../state-machine.ts";
+import type { Sink, Subscription } from "../../node/contract/streams.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
 import { maxPresenceBytes, presenceBytesOf, type PresentConnections, publicJoined } from "./presence.ts";

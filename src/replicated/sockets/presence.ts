@@ -8,7 +8,7 @@
  */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { type LiveRequest, undeclared } from "./live-request.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext, Part } from "../base/parts.ts";

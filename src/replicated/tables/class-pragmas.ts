@@ -14,7 +14,7 @@ import { type ForeignKey, keyIndexes } from "../../sql/definitions.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import { listed, literal, mentionOfRow, quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { actingParents, writtenTables } from "./reach.ts";
 import { type Statement, tableAfter } from "../../sql/statement.ts";
 import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";

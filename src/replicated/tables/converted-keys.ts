@@ -9,7 +9,7 @@
 
 import { affinityOf } from "../../sql/exact.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 
 /**
  * The facts about one table that show whether keys can be converted. Names are case-folded, as SQLite compares them. A

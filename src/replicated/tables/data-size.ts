@@ -9,7 +9,7 @@ import { isVirtual } from "../../sql/definitions.ts";
 import { joined } from "../../sql/exact.ts";
 import { isOwnName } from "../../sql/own-names.ts";
 import { quoted, readSchema } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { valuesTable } from "./stored-values.ts";
 
 const pageBytes = 4096;

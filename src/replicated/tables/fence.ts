@@ -11,7 +11,7 @@
 import { isOwnName } from "../../sql/own-names.ts";
 import { literal } from "../../sql/table-shape.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { withClassTablesOnly } from "./own-schema.ts";
 import { beginOf, createsTrigger, type Statement } from "../../sql/statement.ts";
 

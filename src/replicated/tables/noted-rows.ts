@@ -11,7 +11,7 @@ import { notesTable } from "../../sql/own-names.ts";
 import { compareKey, listed, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type Change, maxChangeBytes, maxChangedValues } from "./recorder.ts";
 import { ChangeList, type TableEdits } from "./row-edits.ts";

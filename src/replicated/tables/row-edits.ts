@@ -11,7 +11,7 @@ import { parentsFirst } from "../../sql/definitions.ts";
 import { compareKey, listed, quoted } from "../../sql/table-shape.ts";
 import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
 import { modeTable } from "./fence.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { refersToItself, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";

@@ -11,7 +11,7 @@ import { notesTable } from "../../sql/own-names.ts";
 import { compareKey, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, joined, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { Change } from "./recorder.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 

@@ -10,7 +10,7 @@
 import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../sql/definitions.ts";
 import { quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { convertedKeys, readKeyTypes } from "./converted-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 

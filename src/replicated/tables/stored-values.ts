@@ -8,7 +8,7 @@
 
 import { hasTable } from "../../sql/definitions.ts";
 import { compareBytes } from "../../bytes/compare.ts";
-import type { Sql, SqlRow } from "../../state-machine.ts";
+import type { Sql, SqlRow } from "../../sql/sql.ts";
 import { decodeValue, encodeForPut } from "../codec/values.ts";
 import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../compat/earlier-values.ts";
 import { openIterator } from "./open-iterator.ts";

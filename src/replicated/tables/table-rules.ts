@@ -11,7 +11,7 @@ import { isVirtual, optionOf } from "../../sql/definitions.ts";
 import { refuseHidingNames } from "../../sql/own-names.ts";
 import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";

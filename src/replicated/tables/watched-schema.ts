@@ -30,7 +30,7 @@ import {
 } from "../../sql/table-shape.ts";
 import { joined } from "../../sql/exact.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type ConvertedKey, convertedKeys, type KeyTypes, readKeyTypes } from "./converted-keys.ts";
 import { modeTable } from "./fence.ts";

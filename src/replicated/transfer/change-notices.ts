@@ -13,7 +13,7 @@
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import { noticePauseMs, verifyEveryMs } from "../../cluster/objects/registrar.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
 import type { BackupStatus, ReplicatedClass } from "../base/replicated-class.ts";

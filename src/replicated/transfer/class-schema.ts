@@ -7,7 +7,7 @@
 import { isVirtual, machineTables } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 
 /** Returns the definitions of the class's tables, indexes, views and triggers, in an order in which they can run. */

@@ -12,7 +12,7 @@ import { sliceBytes } from "../../sql/key-ranges.ts";
 import { creatingNotes, exportPrefix } from "../../sql/own-names.ts";
 import { TableCut } from "../../sql/table-cut.ts";
 import { dropAll, quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { CallResult } from "../codec/call-codec.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";

@@ -11,7 +11,7 @@
 import { quoted, type TableShape } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import { tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { StoredValues, valuesTable } from "../tables/stored-values.ts";
 

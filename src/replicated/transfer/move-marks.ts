@@ -10,7 +10,7 @@
  */
 
 import { machineTables } from "../../sql/definitions.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { deleteMarks, latestCopy, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import type { Identity } from "../calls/ids.ts";

@@ -9,7 +9,7 @@
 import { readShape, type SchemaEntry } from "../../sql/table-shape.ts";
 import { machineTables } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { isVacant } from "../base/marks.ts";
 import { type ReplicatedClass, tableVersionIn } from "../base/replicated-class.ts";
 import type { Identity } from "../calls/ids.ts";

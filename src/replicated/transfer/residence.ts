@@ -11,7 +11,7 @@
  */
 
 import { quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import {
   deleteMarks,
   isHalfRestored,

@@ -7,7 +7,7 @@
  * table, whose value is the time of its end.
  */
 
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import { holdMark } from "../effects/schedules.ts";

@@ -11,7 +11,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { listed, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, RawText, readExact } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { failureOf } from "../base/replicated-class.ts";
 import { makesJson } from "../../sql/statement.ts";
 import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";

@@ -13,7 +13,7 @@ import { dropDependents } from "../../sql/definitions.ts";
 import { decodePage, definitionsTable } from "../../sql/page-codec.ts";
 import { TableCut } from "../../sql/table-cut.ts";
 import { listed, quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Of larger tables only the first rows are copied. */

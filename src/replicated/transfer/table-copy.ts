@@ -11,7 +11,7 @@ import { pause } from "../../support/time.ts";
 import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName, isPlatformName } from "../../sql/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { byPrimaryKey } from "../compat/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";

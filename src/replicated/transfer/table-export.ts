@@ -10,7 +10,7 @@
 import { hasTable, machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
 import { readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";

@@ -15,7 +15,7 @@ import { settingSequence, withKeyIndexes } from "../../sql/definitions.ts";
 import { decodePage } from "../../sql/page-codec.ts";
 import { quoted, readShape, type SchemaEntry, toRead } from "../../sql/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";

@@ -10,7 +10,7 @@ import { countingTables, readSequences } from "../../sql/definitions.ts";
 import { encodePage } from "../../sql/page-codec.ts";
 import { readSchema, type TableShape, toRead } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql } from "../../sql/sql.ts";
 import { readFirstRows, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 

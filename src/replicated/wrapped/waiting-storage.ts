@@ -8,7 +8,7 @@
  * and lists are read ahead.
  */
 
-import type { SqlValue } from "../../state-machine.ts";
+import type { SqlValue } from "../../sql/sql.ts";
 import type { Access } from "../instance/access.ts";
 import { classStorage, refuseDeleteAll, type StorageScope } from "../instance/class-storage.ts";
 import type { GuardedStorage } from "../instance/guarded-context.ts";

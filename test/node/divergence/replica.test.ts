@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { digestTables } from "../../../src/sql/digest-tables.ts";
-import type { Sql, StateMachine } from "../../../src/state-machine.ts";
+import type { Sql } from "../../../src/sql/sql.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
 import { type Event, type Member, SnapshotGroup, words } from "../snapshot-group.ts";
 import { encode, WordList } from "../word-list.ts";
 

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Raft } from "../../../src/raft/raft.ts";
 import { FakeDriver } from "./fake-driver.ts";
-import type { NextEntry } from "../../../src/state-machine.ts";
+import type { NextEntry } from "../../../src/node/contract/preparation.ts";
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 

@@ -1,7 +1,8 @@
 /** Tests subscribers, which continue when the node's state machine is replaced. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Sink, StateMachine } from "../../../src/state-machine.ts";
+import type { Sink } from "../../../src/node/contract/streams.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
 import { type Connection, Subscriptions } from "../../../src/node/turn/subscriptions.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { NumberMachine, type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";

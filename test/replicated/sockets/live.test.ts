@@ -6,7 +6,7 @@ import { encodeLiveRequest, type LiveRequest } from "../../../src/replicated/soc
 import { Live, type LiveHost, type Viewer } from "../../../src/replicated/sockets/live.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
 import type { PresentConnections } from "../../../src/replicated/sockets/presence.ts";
-import type { Sink, Subscription } from "../../../src/state-machine.ts";
+import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
 class Feed extends TestClass {

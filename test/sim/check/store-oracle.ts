@@ -7,7 +7,7 @@ import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import type { WatchEvent, WatchRequest } from "../../../src/kv/watch-model.ts";
 import { drawLeaseSequence } from "../../../src/kv/store/lease/leases.ts";
 import { liveRules, originRules } from "../../../src/kv/rules.ts";
-import type { Retention } from "../../../src/kv/store/mvcc/compaction.ts";
+import type { Retention } from "../../../src/kv/retention.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";
 import { equalBytes } from "../../../src/bytes/compare.ts";
 import type { Entry } from "../../../src/raft/entry.ts";

@@ -1,6 +1,8 @@
 /** A state machine with a digest of all applied commands, their order and their results. */
 
-import type { CommittedCommand, DigestPart, Sink, StateMachine, Subscription } from "../../../src/state-machine.ts";
+import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
+import type { DigestPart } from "../../../src/sql/digest-tables.ts";
+import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";
 
 export interface MachineListener {

@@ -2,7 +2,7 @@
 
 import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 import type { KeyValueMachine } from "../../../src/kv/machine.ts";
-import type { Sink } from "../../../src/state-machine.ts";
+import type { Sink } from "../../../src/node/contract/streams.ts";
 
 export interface Change {
   readonly type: "put" | "delete";

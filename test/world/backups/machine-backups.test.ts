@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import type { Env } from "../../../src/env.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
-import type { Sql, StateMachine } from "../../../src/state-machine.ts";
+import type { Sql } from "../../../src/sql/sql.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
 import { createApp } from "../../../src/app.ts";
 import { runObjectBackups } from "../../../src/objects/schedule.ts";
 import { classFindings } from "../../../src/cluster/health/class-findings.ts";

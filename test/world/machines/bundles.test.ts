@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { type RaftGroup, raftGroup } from "../../../src/machines/group.ts";
-import type { Sql, StateMachine } from "../../../src/state-machine.ts";
+import type { Sql } from "../../../src/sql/sql.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
 import { platformContext } from "../../system/isolate.ts";
 import { playStories } from "./ledger.ts";
 import { released } from "./released.ts";

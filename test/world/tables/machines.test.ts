@@ -10,7 +10,7 @@ import { exportParts } from "../../../src/objects/dump/export-parts.ts";
 import { sqlDump } from "../../../src/objects/dump/sql-dump.ts";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
-import type { Sql } from "../../../src/state-machine.ts";
+import type { Sql } from "../../../src/sql/sql.ts";
 import { collect } from "../../support/collect.ts";
 import { contentOf, drawDatabase, virtualTables } from "../../support/drawn-tables.ts";
 import { seeds } from "../../support/extent.ts";

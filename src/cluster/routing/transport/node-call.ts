@@ -23,7 +23,7 @@ import {
 } from "../../../protocol/calls.ts";
 import type { disputePath } from "../../../protocol/disputes.ts";
 import type { transferPath } from "../../../protocol/machine-exports.ts";
-import { parseJson } from "../../../protocol/json.ts";
+import { parseJson } from "../../../bytes/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
 import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../protocol/platform-refusals.ts";
 import { readStatus } from "../../../protocol/read-status.ts";

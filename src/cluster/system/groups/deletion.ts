@@ -16,7 +16,7 @@
 
 import { type Env, identifiersIn, systemGroup } from "../../../env.ts";
 import { internalPath, type NodeStatus } from "../../../protocol/calls.ts";
-import { parseJson } from "../../../protocol/json.ts";
+import { parseJson } from "../../../bytes/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../protocol/membership.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring } from "../../base/errors.ts";

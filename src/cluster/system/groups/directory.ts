@@ -15,7 +15,7 @@ import { groupsNamed, parsePartition, partitionMark } from "../../../client/base
 import { isIdentifier } from "../../../env.ts";
 import type { Compare, Operation } from "../../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../../kv/operations.ts";
-import { encodeJson, isObject, parseJson } from "../../../protocol/json.ts";
+import { encodeJson, isObject, parseJson } from "../../../bytes/json.ts";
 import { epochOf } from "../../../protocol/membership.ts";
 import type { Founding } from "../../../protocol/membership.ts";
 import { requireRole } from "../../access/access.ts";

@@ -10,7 +10,7 @@
  */
 
 import { isIdentifier } from "../../../env.ts";
-import { encodeJson, isObject, parseJson } from "../../../protocol/json.ts";
+import { encodeJson, isObject, parseJson } from "../../../bytes/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../../access/access.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../../base/errors.ts";

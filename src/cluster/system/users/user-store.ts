@@ -1,6 +1,6 @@
 /** Stores the users and roles of each group in the system group, which is the `store` of each function. */
 
-import { encodeJson } from "../../../protocol/json.ts";
+import { encodeJson } from "../../../bytes/json.ts";
 import { withShare } from "../../../support/memory.ts";
 import { Deadline } from "../../../support/time.ts";
 import { ApiError, groupDeleted, notUnderstood } from "../../base/errors.ts";

@@ -8,7 +8,7 @@
  */
 
 import { AppendedRows } from "../../../sql/insert-rows.ts";
-import type { Sql, SqlRow } from "../../../state-machine.ts";
+import type { Sql, SqlRow } from "../../../sql/sql.ts";
 import { repetitionWindowMs } from "../../limits.ts";
 import type { Idempotency } from "../../model.ts";
 import type { SessionStatus } from "../../query-model.ts";

@@ -10,7 +10,7 @@
  */
 
 import { RowHash } from "../../../sql/row-hash.ts";
-import type { Sql, SqlRow } from "../../../state-machine.ts";
+import type { Sql, SqlRow } from "../../../sql/sql.ts";
 import { type KeyBounds, type LeaseId, noLease } from "../../model.ts";
 import type { RenewedLease } from "../../query-model.ts";
 import { bytesPerKey, type KeyIndex } from "../mvcc/key-index.ts";

@@ -6,7 +6,7 @@
  * pending deletion is a large one whose rows are still being written (`PendingDeletions`).
  */
 
-import type { Sql, SqlRow } from "../../../state-machine.ts";
+import type { Sql, SqlRow } from "../../../sql/sql.ts";
 import { type LeaseId, noLease } from "../../model.ts";
 import type { LeaseTerms } from "../../query-model.ts";
 import type { KeyState } from "../mvcc/key-state.ts";

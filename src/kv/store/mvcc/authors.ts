@@ -6,7 +6,7 @@
  * rows from one such position to the next are a run.
  */
 
-import type { Sql } from "../../../state-machine.ts";
+import type { Sql } from "../../../sql/sql.ts";
 import type { ClusterMs, Update, WallMs } from "../../model.ts";
 import type { History } from "./history.ts";
 import type { PendingDeletions } from "./pending-deletions.ts";

@@ -14,6 +14,7 @@ import type { StoreRefusal } from "../../model.ts";
 import type { Change } from "./history.ts";
 import { raiseNumbers } from "../schema.ts";
 import type { StoreParts } from "../store-parts.ts";
+import type { Retention } from "../../retention.ts";
 
 /** The most that one command compacts, so that applying it takes little time. */
 interface StepLimits {
@@ -160,14 +161,6 @@ export class HistoryCompaction {
     return history.firstPosition(meta.compactRevision, meta) - 1;
   }
 }
-
-/** Only the leader's setting matters, because the command that it proposes contains the revision. */
-export type Retention =
-  | { readonly kind: "forever" }
-  /** Keeps what readers could see within this time. */
-  | { readonly kind: "age"; readonly ageMs: number }
-  /** Keeps this many of the latest revisions readable. */
-  | { readonly kind: "revisions"; readonly revisions: number };
 
 /** A compaction waits until it can delete a tenth of what the store keeps, so that compactions are rare. */
 const slackDivisor = 10;

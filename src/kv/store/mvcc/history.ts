@@ -10,7 +10,7 @@
  */
 
 import type { AppendedRows } from "../../../sql/insert-rows.ts";
-import type { SqlRow } from "../../../state-machine.ts";
+import type { SqlRow } from "../../../sql/sql.ts";
 import type { LeaseId } from "../../model.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "../../key-text.ts";

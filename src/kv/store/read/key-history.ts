@@ -6,7 +6,7 @@
  * row yet, that entry is built from the pending deletion.
  */
 
-import type { Sql } from "../../../state-machine.ts";
+import type { Sql } from "../../../sql/sql.ts";
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
 import type { Item } from "../../model.ts";
 import type { HistoryQuery } from "../../query-model.ts";

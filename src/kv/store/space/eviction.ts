@@ -6,7 +6,7 @@
  * the results in sessions, and idle sessions.
  */
 
-import type { LeaderView } from "../../../state-machine.ts";
+import type { LeaderView } from "../../../node/contract/capacity.ts";
 import type { CommandBody } from "../../model.ts";
 import type { HistoryCompaction } from "../mvcc/compaction.ts";
 import type { Deduplicator } from "../idempotency/deduplicator.ts";

@@ -10,7 +10,7 @@
  * deletion first adds rows to the history, and frees space only after a compaction.
  */
 
-import type { LeaderView } from "../../../state-machine.ts";
+import type { LeaderView } from "../../../node/contract/capacity.ts";
 import {
   maxContentTypeLength,
   maxKeyBytes,

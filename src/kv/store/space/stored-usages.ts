@@ -5,7 +5,7 @@
  * memory, and saves it here from time to time.
  */
 
-import type { Sql } from "../../../state-machine.ts";
+import type { Sql } from "../../../sql/sql.ts";
 import { type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { Meta } from "../schema.ts";
 import { usedBytesOf } from "../sizes.ts";

@@ -8,7 +8,7 @@
  * are not deleted.
  */
 
-import type { Sql } from "../../../state-machine.ts";
+import type { Sql } from "../../../sql/sql.ts";
 import type { KeyIndex } from "../mvcc/key-index.ts";
 import { boundsOf, isWithin, type KeyRange, latin1FromBytes, successor } from "../../key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "../mvcc/key-state.ts";

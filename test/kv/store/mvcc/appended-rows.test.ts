@@ -3,7 +3,7 @@
 import { array, assert, constantFrom, integer, property, tuple } from "fast-check";
 import { expect, test } from "vitest";
 import { AppendedRows } from "../../../../src/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/sql/sql.ts";
 import { NodeSql } from "../../../support/node-sql.ts";
 
 const columns = ["position", "revision", "value"];

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { RangeOperation } from "../../../../src/kv/model.ts";
 import type { Query, QueryAnswer } from "../../../../src/kv/query-model.ts";
 import { AppendedRows } from "../../../../src/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/state-machine.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/sql/sql.ts";
 import { History, historyColumns } from "../../../../src/kv/store/mvcc/history.ts";
 import { PendingDeletions } from "../../../../src/kv/store/mvcc/pending-deletions.ts";
 import { TestStore, tinyIndex } from "../harness.ts";

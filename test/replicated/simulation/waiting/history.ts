@@ -7,7 +7,7 @@
 
 import { isHalfRestored } from "../../../../src/replicated/base/marks.ts";
 import { hasTable } from "../../../../src/sql/definitions.ts";
-import type { Sql } from "../../../../src/state-machine.ts";
+import type { Sql } from "../../../../src/sql/sql.ts";
 
 export const promises = {
   whole: "a turn survives whole or not at all",

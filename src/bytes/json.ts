@@ -1,4 +1,4 @@
-/** Encodes and parses JSON that different versions of this program exchange. */
+/** Encodes and parses JSON, and checks the values in it. */
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
