@@ -3,11 +3,11 @@
 import { type Target, within } from "../cluster/access/target.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { CallResult } from "../cluster/routing/transport/node-call.ts";
-import { readRecord } from "../cluster/system/groups/deletion.ts";
 import { parseJson } from "../bytes/json.ts";
 import { type Inspection, type RescueRequest, transferPath } from "../protocol/machine-exports.ts";
 import { type DeletedRefusal, memberRecord } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
+import { readRecord } from "../cluster/members/recorded-nodes.ts";
 
 export interface InspectedNode extends Inspection {
   readonly id: string;

@@ -8,7 +8,7 @@
 import { type Target, within } from "../cluster/access/target.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import { idsOf, isMajority, tellNodes } from "../cluster/members/node-status.ts";
-import { placeGroup } from "../cluster/system/groups/creation.ts";
+import { placeGroup } from "../cluster/members/placement.ts";
 import { createUnlisted } from "../cluster/system/groups/unlisted.ts";
 import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
 import { parseJson } from "../bytes/json.ts";

@@ -25,7 +25,8 @@ import {
 import { authorized, hasGroup, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError, groupDeleted, returning } from "../../cluster/base/errors.ts";
-import { createGroup, outwaitFormerAccess, placeGroup, refuseMoves } from "../../cluster/system/groups/creation.ts";
+import { createGroup, outwaitFormerAccess } from "../../cluster/system/groups/creation.ts";
+import { placeGroup, refuseMoves } from "../../cluster/members/placement.ts";
 import { closeDeletion, deleteGroup } from "../../cluster/system/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import { refuseOtherCount } from "../../cluster/members/known-groups.ts";

@@ -2,14 +2,14 @@
 
 import { permitWhole } from "../../cluster/access/guard.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { reportGroup } from "../../cluster/members/node-status.ts";
+import { isWorking, reportGroup } from "../../cluster/members/node-status.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { expositionHeaders, mergeExpositions, metricFamily, type Sample } from "../exposition.ts";
 import type { ApiContext, GroupRequest, RouteCall } from "../group-request.ts";
 import { isFromFirstAdmin } from "../auth/auth.ts";
 import { headersWith, jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
-import { hasMajority, isWorking, requireSystemGroup } from "../../cluster/health/system-health.ts";
+import { hasMajority, requireSystemGroup } from "../../cluster/health/system-health.ts";
 import { defaultGroup, systemTarget, type Target } from "../../cluster/access/target.ts";
 import { plainResource } from "./resource.ts";
 

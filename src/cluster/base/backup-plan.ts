@@ -1,9 +1,8 @@
 /** Reads which groups and classes the Worker's triggers back up, and for how long. */
 
-import { groupsNamed } from "../../client/base/partition-name.ts";
 import { listOf, readFields } from "../../settings/fields.ts";
 import { ApiError } from "./errors.ts";
-import { type Env, isIdentifier, systemGroup } from "../../env.ts";
+import { type Env, isIdentifier } from "../../env.ts";
 
 export interface BackupPlan {
   /** Names and patterns, as `groupsNamed` expands them. */
@@ -32,16 +31,6 @@ const rules = {
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan);
   return { copyEveryDays: 1, keepDays: 30, groups: ["default", "*"], classes: [], ...given };
-}
-
-/** Whether the plan includes the group. If the plan is invalid, this returns the error instead of throwing it. */
-export function isPlanned(env: Env, group: string): boolean | ApiError {
-  try {
-    return readBackupPlan(env).groups.some((name) => groupsNamed(name, [group]).length > 0) || group === systemGroup;
-  } catch (error) {
-    if (error instanceof ApiError) return error;
-    throw error;
-  }
 }
 
 /**

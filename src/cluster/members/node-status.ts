@@ -159,3 +159,17 @@ export async function readMemberStatus(
     silent.add(next.id);
   }
 }
+
+/** Whether most voters of one of these nodes are working members of its group. */
+export function hasWorkingMajority(statuses: readonly NodeStatus[]): boolean {
+  return statuses.some((one) => {
+    const working = statuses.filter((other) => isWorking(other, one)).map(({ id }) => id);
+    return isMajority(working, idsOf(one.members, "voter"));
+  });
+}
+
+/** Whether a node takes part in the group of another one. A node that has lost its storage responds, but does not. */
+export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
+  const isSound = node.paused === undefined && node.divergence === undefined && node.isEmptied !== true;
+  return node.standing === "member" && node.groupId === other.groupId && isSound;
+}

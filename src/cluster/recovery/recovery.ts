@@ -19,12 +19,11 @@ import {
 import { awaitUpTo, Backoff } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";
-import { readRecord } from "../system/groups/deletion.ts";
-import { askStatus, maxStatusMs, reportGroup } from "../members/node-status.ts";
+import { readRecord } from "../members/recorded-nodes.ts";
+import { askStatus, hasWorkingMajority, maxStatusMs, reportGroup } from "../members/node-status.ts";
 import { walkMembers } from "../routing/health/member-walk.ts";
 import { regionalRecords } from "../routing/node-client.ts";
 import { noAnswer } from "../members/all-members.ts";
-import { hasWorkingMajority } from "../health/system-health.ts";
 import type { Target } from "../access/target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */

@@ -14,17 +14,17 @@
  * name it.
  */
 
-import { type Env, identifiersIn, systemGroup } from "../../../env.ts";
-import { internalPath, type NodeStatus } from "../../../protocol/calls.ts";
+import { type Env, systemGroup } from "../../../env.ts";
+import { internalPath } from "../../../protocol/calls.ts";
 import { parseJson } from "../../../bytes/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../protocol/membership.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring } from "../../base/errors.ts";
-import { regionalRecords } from "../../routing/node-client.ts";
-import { askStatus, idsOf, maxStatusMs, reportGroup, tellNodes } from "../../members/node-status.ts";
+import { askStatus, idsOf } from "../../members/node-status.ts";
 import { nameOfWrite } from "../../base/idempotency.ts";
 import { defaultGroup, systemTarget, type Target, within } from "../../access/target.ts";
-import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
+import { GroupDirectory, type GroupEntry } from "./directory.ts";
+import { deleteRegionalRecords, findNodes, type FoundNodes, readRecord } from "../../members/recorded-nodes.ts";
 
 /**
  * Identifies the group that a request means. Suppose that the response to a deletion is lost, another client creates
@@ -95,8 +95,6 @@ export async function deleteGroup(
  * two remain for the healthy nodes. With more members, the hanging nodes can take all six.
  */
 const fewMembers = 5;
-
-type FoundNodes = Awaited<ReturnType<typeof findNodes>>;
 
 /** Asks the nodes a second time. Uses the new result only if it confirms the voters and is not older than the first. */
 async function findAgain(cluster: ClusterClient, target: Target, first: FoundNodes): Promise<FoundNodes> {
@@ -214,84 +212,6 @@ function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastM
     ...(voters && last.voters && { voters: last.voters }),
     ...(members && { members: [...new Set([...members, ...last.members])] }),
   };
-}
-
-/**
- * Deletes the records of members in the regions, and ignores those that do not respond. A deletion need not wait for a
- * lost region, because a record that it misses has only the names of deleted nodes.
- */
-export async function deleteRegionalRecords(
-  cluster: ClusterClient,
-  target: Target,
-  request: EpochRequest,
-): Promise<void> {
-  const ids = regionalRecords.map(({ id }) => id);
-  await tellNodes(cluster, within(target, maxStatusMs), ids, internalPath.delete, request);
-}
-
-/** The nodes that have ever founded or joined a group. Null if the record does not respond. */
-export async function readRecord(
-  cluster: ClusterClient,
-  target: Target,
-  name: string = memberRecord.node,
-): Promise<readonly string[] | null> {
-  const record = await cluster.askNode(target, name, memberRecord.path, []);
-  return record.kind === "answer" ? identifiersIn(parseJson(record.body)) : null;
-}
-
-/** Finds the present members, former ones, and the nodes on which the group would begin again. */
-export async function findNodes(
-  cluster: ClusterClient,
-  target: Target,
-): Promise<
-  Required<Omit<DeletedGroup, "awaitsRepetition">> & {
-    readonly nodes: readonly string[];
-    readonly voters: readonly string[] | null;
-    /** The nodes that any responding member lists. */
-    readonly members: readonly string[];
-    /** The highest applied index. */
-    readonly index: number;
-  }
-> {
-  const [recorded, report] = await Promise.all([
-    readRecord(cluster, target),
-    reportGroup(cluster, target).catch(ignoring("group_deleted")),
-  ]);
-  const statuses = report?.statuses ?? [];
-  const members = [...target.members, ...cluster.members(target), ...statuses.flatMap((status) => status.members)];
-  return {
-    epoch: Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId))),
-    generation: Math.max(0, ...statuses.map(({ generation }) => generation)),
-    lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
-    nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
-    voters: confirmedVoters(statuses),
-    index: Math.max(0, ...statuses.map(({ log }) => log.appliedIndex)),
-    members: [...new Set(statuses.flatMap((status) => status.members.map(({ id }) => id)))],
-  };
-}
-
-/** The voters of the best informed node, if a majority of them agrees. Otherwise silent nodes may have changed them. */
-function confirmedVoters(statuses: readonly NodeStatus[]): readonly string[] | null {
-  const votersOf = ({ members }: NodeStatus): string[] => idsOf(members, "voter");
-  const [newest] = statuses.toSorted(
-    (one, other) => other.generation - one.generation || other.log.appliedIndex - one.log.appliedIndex,
-  );
-  if (newest === undefined || newest.joint) return null;
-  const voters = votersOf(newest);
-  const agreeing = statuses.filter(
-    (status) =>
-      voters.includes(status.id) && status.groupId === newest.groupId && votersOf(status).join() === voters.join(),
-  );
-  return agreeing.filter(isWitness).length * 2 > voters.length ? voters : null;
-}
-
-/**
- * Whether a node remembers each change of the voters that it has helped to commit. A node that joins again, or that has lost its
- * storage, begins with the first configuration, wherever the group has moved since.
- */
-function isWitness({ standing, groupId, log }: NodeStatus): boolean {
-  // The empty log of a group that was created again has the term 1.
-  return standing === "member" && log.lastTerm > (epochOf(groupId) === 0 ? 0 : 1);
 }
 
 /** How long a recovery waits for the directory, which may be lost as well. */

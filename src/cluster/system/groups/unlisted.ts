@@ -22,8 +22,8 @@ import { readStatus } from "../../../protocol/read-status.ts";
 import type { Target } from "../../access/target.ts";
 import { ApiError } from "../../base/errors.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
-import { foundGroup } from "./creation.ts";
-import { deleteRegionalRecords, findNodes, readRecord } from "./deletion.ts";
+import { foundGroup } from "../../members/placement.ts";
+import { deleteRegionalRecords, findNodes, readRecord } from "../../members/recorded-nodes.ts";
 
 /** How long a deletion or a creation waits for a node that does not respond. */
 const silenceMs = 5000;
