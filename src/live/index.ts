@@ -10,7 +10,7 @@
  * Stable: all that this module exports. New options and methods may be added.
  */
 
-import { Pinger } from "../client/transport/pinger.ts";
+import { Pinger } from "../support/pinger.ts";
 
 /** A connection to the object, as other clients see it. */
 export interface Connection<Data = unknown> {

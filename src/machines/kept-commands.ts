@@ -9,7 +9,7 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { encodeHex } from "../bytes/hex.ts";
 import { tagBytes } from "../cluster/client/call-keys.ts";
-import { deletedAtOnce, type KeptResults, rowBytes } from "../replicated/machine/kept-results.ts";
+import { deletedAtOnce, type KeptResults, rowBytes } from "./kept-results.ts";
 import type { StateMachine } from "../state-machine.ts";
 import { decodeEnvelope, encodeEnvelope, type Envelope, outcomes } from "./envelope.ts";
 

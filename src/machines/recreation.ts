@@ -9,7 +9,7 @@ import { type Target, within } from "../cluster/access/target.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import { idsOf, isMajority, tellNodes } from "../cluster/members/node-status.ts";
 import { placeGroup } from "../cluster/members/placement.ts";
-import { createUnlisted } from "../cluster/system/groups/unlisted.ts";
+import { createUnlisted } from "../cluster/members/unlisted.ts";
 import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
 import { parseJson } from "../bytes/json.ts";
 import { encodeImport, transferPath, type TrialAnswer, trialPrefix } from "../protocol/machine-exports.ts";

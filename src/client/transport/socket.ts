@@ -9,7 +9,7 @@
 
 import { addressOf, type ApiRequest, headersOf, type Server } from "./http.ts";
 import { Limit } from "../base/limit.ts";
-import { Pinger } from "./pinger.ts";
+import { Pinger } from "../../support/pinger.ts";
 
 /** The part of a WebSocket that all runtimes have. */
 interface PlainSocket {

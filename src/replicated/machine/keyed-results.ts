@@ -11,7 +11,7 @@ import { keyKeptMs, type KeyTags, tagBytes } from "../../cluster/client/call-key
 import type { Sql } from "../../sql/sql.ts";
 import { latestCopy } from "../base/marks.ts";
 import { encodeKeyRefusal, hasReturned, nameOfCall } from "../codec/call-codec.ts";
-import type { KeptResults } from "./kept-results.ts";
+import type { KeptResults } from "../../machines/kept-results.ts";
 
 interface Host {
   readonly results: KeptResults;

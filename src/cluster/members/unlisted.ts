@@ -8,8 +8,9 @@
  * running the old group beside the new one.
  */
 
-import { internalPath, type MemberSpecification, type NodeStatus } from "../../../protocol/calls.ts";
 import { parseJson } from "../../../bytes/json.ts";
+import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
 import {
   type DeletedRefusal,
   epochOf,
@@ -17,13 +18,13 @@ import {
   startMsAfter,
   startMsOf,
   type StartRequest,
-} from "../../../protocol/membership.ts";
-import { readStatus } from "../../../protocol/read-status.ts";
-import type { Target } from "../../access/target.ts";
-import { ApiError } from "../../base/errors.ts";
-import type { ClusterClient } from "../../client/cluster-client.ts";
-import { foundGroup } from "../../members/placement.ts";
-import { deleteRegionalRecords, findNodes, readRecord } from "../../members/recorded-nodes.ts";
+} from "../../protocol/membership.ts";
+import { readStatus } from "../../protocol/read-status.ts";
+import type { Target } from "../access/target.ts";
+import { ApiError } from "../base/errors.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
+import { foundGroup } from "./placement.ts";
+import { deleteRegionalRecords, findNodes, readRecord } from "./recorded-nodes.ts";
 
 /** How long a deletion or a creation waits for a node that does not respond. */
 const silenceMs = 5000;

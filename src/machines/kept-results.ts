@@ -9,12 +9,13 @@
  * their ids and results in the order of the log, and expires as a whole.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { decodeHex } from "../../bytes/hex.ts";
-import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
-import { slotBytes, tagBytes } from "../../cluster/client/call-keys.ts";
 import type { Sql } from "../../sql/sql.ts";
-import { encodeResult, nameOfCall } from "../codec/call-codec.ts";
+import { equalBytes } from "../bytes/compare.ts";
+import { decodeHex } from "../bytes/hex.ts";
+import { ByteReader, ByteWriter, concatenate } from "../bytes/records.ts";
+import { slotBytes, tagBytes } from "../cluster/client/call-keys.ts";
+import type { Sql } from "../state-machine.ts";
+import { encodeResult, nameOfCall } from "../replicated/codec/call-codec.ts";
 
 /**
  * The most expired rows that one call or one timer deletes. A full object refuses calls, so it runs the timer for
