@@ -15,7 +15,6 @@ import { decodeHex } from "../bytes/hex.ts";
 import { ByteReader, ByteWriter, concatenate } from "../bytes/records.ts";
 import { slotBytes, tagBytes } from "../cluster/client/call-keys.ts";
 import type { Sql } from "../state-machine.ts";
-import { encodeResult, nameOfCall } from "../replicated/codec/call-codec.ts";
 
 /**
  * The most expired rows that one call or one timer deletes. A full object refuses calls, so it runs the timer for
@@ -95,11 +94,10 @@ export class KeptResults {
     }
   }
 
-  /** Adds the result of a call that has ended in a later segment. See `segmentMethod`. */
-  addLate({ id }: { readonly id: Uint8Array }, result: Uint8Array, timeMs: number): void {
+  /** Adds the result of a call that has ended after its own entry. */
+  addLate(call: string, result: Uint8Array, timeMs: number): void {
     // No entry has a negative index.
-    const position = -1 - Number.parseInt(nameOfCall(id).slice(0, 12), 16);
-    this.add(nameOfCall(id), encodeResult({ kind: "returned", value: result }, ""), position, timeMs + lateKeptMs);
+    this.add(call, result, -1 - Number.parseInt(call.slice(0, 12), 16), timeMs + lateKeptMs);
   }
 
   /** Makes way for a key that is used again after its result has expired. */

@@ -15,7 +15,7 @@ import { parseJson } from "../bytes/json.ts";
 import { encodeImport, transferPath, type TrialAnswer, trialPrefix } from "../protocol/machine-exports.ts";
 import { memberRecord } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
-import type { ExportSource } from "../replicated/transfer/export-reader.ts";
+import type { ExportSource } from "../cluster/streams/export-source.ts";
 import { readExport, tablesIn } from "./export.ts";
 import { type InspectedGroup, inspectGroup, silenceMs } from "./inspection.ts";
 import { callOnce, persist, reminding, requireResponses } from "./transfer-calls.ts";

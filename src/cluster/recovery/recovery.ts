@@ -44,9 +44,9 @@ export interface Recovery {
   readonly force: boolean;
   /**
    * The query for the linearizable read that tests whether the group is alive. Any query of the target's `machine` will
-   * do.
+   * do. A target without one needs none.
    */
-  readonly probe: Uint8Array;
+  readonly probe?: Uint8Array | undefined;
 }
 
 /** Throws an `ApiError` if a majority responds. */
@@ -122,8 +122,8 @@ export async function recoverGroup(
  * Resolves if the group has a working leader. A user's state machine must not get the library's query, so the leader of
  * such a group is only asked to confirm that it leads.
  */
-async function proveAlive(cluster: ClusterClient, target: Target, probe: Uint8Array): Promise<NodeAnswer> {
-  const read = target.machine && (await cluster.query(target, probe).catch(ignoring("misconfigured")));
+async function proveAlive(cluster: ClusterClient, target: Target, probe?: Uint8Array): Promise<NodeAnswer> {
+  const read = target.machine && probe && (await cluster.query(target, probe).catch(ignoring("misconfigured")));
   return read ?? (await cluster.confirm(target));
 }
 

@@ -13,7 +13,7 @@ import { objectName } from "../../protocol/calls.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
-import { workerEnv } from "../base/runtime.ts";
+import { workerEnv } from "../../machines/worker-runtime.ts";
 import { probe } from "../calls/fan-out.ts";
 import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 

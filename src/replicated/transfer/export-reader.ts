@@ -4,15 +4,10 @@ import { Backoff } from "../../support/time.ts";
 import { decodeExport } from "./export-format.ts";
 import type { ExportHeader } from "./export-pages.ts";
 import type { Page } from "./table-pages.ts";
-
-/** The bytes of an export, or a function that returns a new stream of the same bytes each time. */
-export type ExportSource = Uint8Array | (() => Response["body"] | Promise<Response["body"]>);
+import { type ExportSource, openSource, WrongSource } from "../../cluster/streams/export-source.ts";
 
 /** How often in a row a stream may break without a new page. */
 const maxBreaks = 5;
-
-/** The caller has passed an invalid source, so another attempt would fail too. */
-class WrongSource extends TypeError {}
 
 /** Reads a source several times, and makes sure that it is the same export. */
 export class ExportReader {
@@ -58,15 +53,4 @@ export class ExportReader {
       }
     }
   }
-}
-
-export async function openSource(source: ExportSource): Promise<Uint8Array | ReadableStream<Uint8Array>> {
-  const opened = typeof source === "function" ? await source() : source;
-  const isNewStream = opened !== source && opened instanceof ReadableStream && !opened.locked;
-  if (!isNewStream && !(opened instanceof Uint8Array)) {
-    throw new WrongSource(
-      "restore() takes a Uint8Array, or a function that returns a new stream each time, because it checks the whole export first. For R2, use restoreFrom(bucket, key).",
-    );
-  }
-  return opened;
 }

@@ -6,7 +6,7 @@ import { expect } from "vitest";
 import { concatenate } from "../../../src/bytes/records.ts";
 import { ApiError, returning } from "../../../src/cluster/base/errors.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import type { ObjectNode } from "../../../src/replicated/caller/admin.ts";
+import type { ObjectNode } from "../../../src/machines/admin.ts";
 import type { Rule } from "../../system/network.ts";
 import type { Line } from "./drawn-machine.ts";
 import { disturb } from "./ledger.ts";
