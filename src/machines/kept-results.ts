@@ -14,7 +14,7 @@ import { equalBytes } from "../bytes/compare.ts";
 import { decodeHex } from "../bytes/hex.ts";
 import { ByteReader, ByteWriter, concatenate } from "../bytes/records.ts";
 import { slotBytes, tagBytes } from "../cluster/client/call-keys.ts";
-import type { Sql } from "../state-machine.ts";
+import type { Sql } from "../sql/sql.ts";
 
 /**
  * The most expired rows that one call or one timer deletes. A full object refuses calls, so it runs the timer for

@@ -1,7 +1,7 @@
 /** What the backups in the bucket ask of a replicated class, and of a user's state machine. */
 
 import type { Target } from "../cluster/access/target.ts";
-import type { ObjectEntry } from "../cluster/objects/registry.ts";
+import type { ObjectEntry } from "../node/registry/entries.ts";
 import type { NoticeKey } from "../protocol/machine-exports.ts";
 import type { BackupStatus } from "../replicated/base/replicated-class.ts";
 import type { ObjectRestoreChoice } from "../replicated/transfer/restore.ts";

@@ -9,10 +9,11 @@
  * from a "predecessor", an earlier deployment, and is then said to have "inherited" its data.
  */
 
-import { ignoringLock } from "../cluster/base/bucket.ts";
+import { ignoringLock } from "../support/bucket-calls.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
-import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
+import { Registry } from "../cluster/objects/registry.ts";
+import type { ObjectBackup } from "../node/registry/entries.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
 import { getStream } from "../cluster/streams/export-bucket.ts";

@@ -9,10 +9,10 @@
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
-import { isLocked } from "../cluster/base/bucket.ts";
+import { isLocked } from "../support/bucket-calls.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
-import type { Notice } from "../cluster/objects/registry.ts";
+import type { Notice } from "../node/registry/entries.ts";
 import type { Env } from "../env.ts";
 import { classTarget } from "../replicated/calls/deployment.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";

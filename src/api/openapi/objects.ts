@@ -6,7 +6,7 @@
  * bucket, and restore them.
  */
 
-import { backupReasons } from "../../cluster/objects/registry.ts";
+import { backupReasons } from "../../node/registry/entries.ts";
 import { health } from "./cluster.ts";
 import {
   answer,

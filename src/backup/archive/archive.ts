@@ -35,15 +35,8 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import {
-  bucketAttempts,
-  bucketFailed,
-  callBucket,
-  deleteUnlocked,
-  ignoringLock,
-  listBucket,
-  putText,
-} from "../../cluster/base/bucket.ts";
+import { bucketFailed, callBucket, deleteUnlocked, listBucket, putText } from "../../cluster/base/bucket.ts";
+import { bucketAttempts, ignoringLock } from "../../support/bucket-calls.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";

@@ -13,7 +13,7 @@
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ignoringLock } from "../../cluster/base/bucket.ts";
+import { ignoringLock } from "../../support/bucket-calls.ts";
 import { ApiError, groupDeleted, hasCode, ignoring } from "../../cluster/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";

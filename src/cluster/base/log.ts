@@ -13,7 +13,6 @@ export interface AccessLine {
     | "administered"
     | "system_write"
     | "group_not_listed"
-    | "bucket_failed"
     | "call_failed"
     | "request_failed"
     | "request_slow"

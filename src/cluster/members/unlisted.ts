@@ -10,7 +10,7 @@
 
 import { parseJson } from "../../../bytes/json.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { parseJson } from "../../bytes/json.ts";
 import {
   type DeletedRefusal,
   epochOf,

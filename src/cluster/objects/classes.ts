@@ -8,8 +8,10 @@
 
 import { type Env, isNamespace, localObjectBinding } from "../../env.ts";
 import { plansClass } from "../base/backup-plan.ts";
-import { ignoringLock, listBucket, putText } from "../base/bucket.ts";
-import { objectsFolder, Registry } from "./registry.ts";
+import { listBucket, putText } from "../base/bucket.ts";
+import { ignoringLock } from "../../support/bucket-calls.ts";
+import { Registry } from "./registry.ts";
+import { objectsFolder } from "../../node/registry/entries.ts";
 
 export interface ObjectClass {
   /** The name of its binding. */

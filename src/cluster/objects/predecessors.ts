@@ -8,7 +8,8 @@
  */
 
 import { type ObjectClass, relativesOf, timeOfFirstBackup } from "./classes.ts";
-import type { ObjectEntry, Registry } from "./registry.ts";
+import type { Registry } from "./registry.ts";
+import type { ObjectEntry } from "../../node/registry/entries.ts";
 
 export interface EarlierObject {
   /** The key of the object's entry in a registry, by which lists are sorted. */

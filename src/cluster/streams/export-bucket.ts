@@ -1,7 +1,7 @@
 /** Keeps exports in R2, whose `put` takes no stream of unknown length. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { bucketAttempts, isLocked, retryBucket } from "../base/bucket.ts";
+import { bucketAttempts, isLocked, retryBucket } from "../../support/bucket-calls.ts";
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;
 

@@ -12,7 +12,6 @@
  */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
-import { noticePauseMs, verifyEveryMs } from "../../cluster/objects/registrar.ts";
 import type { Sql } from "../../sql/sql.ts";
 import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
@@ -24,6 +23,7 @@ import { wakeMark } from "../effects/paused-work.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
+import { noticePauseMs, verifyEveryMs } from "../../node/registry/registrar.ts";
 
 const marks = {
   /** The version of the tables at the start of the last backup. The next write deletes it. */

@@ -7,7 +7,8 @@
  */
 
 import { BoundedMap } from "../../../support/bounded-map.ts";
-import { callBucket, ignoringLock, listBucket, putText } from "../../base/bucket.ts";
+import { callBucket, listBucket, putText } from "../../base/bucket.ts";
+import { ignoringLock } from "../../../support/bucket-calls.ts";
 import { logAccess } from "../../base/log.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { type Env, systemGroup } from "../../../env.ts";

@@ -6,8 +6,8 @@
  */
 
 import { withTimeout } from "../../support/time.ts";
-import { ignoringLock } from "../base/bucket.ts";
-import { type ObjectEntry, Registry } from "./registry.ts";
+import { ignoringLock, logBucketFailure } from "../../support/bucket-calls.ts";
+import { type ObjectEntry, RegistryEntries, registryIdOf } from "./entries.ts";
 
 /** `round` and `noticeMs` make the key of the group's notice. The time is null until the bucket has that notice. */
 export interface Standing {
@@ -28,13 +28,13 @@ export const verifyEveryMs = 600_000;
  */
 const bucketTimeoutMs = 15_000;
 
-/** Each method returns false if it fails or times out. The registry has logged the bucket's error, and the node retries. */
+/** Each method returns false if it fails or times out. The log has the bucket's error, and the node retries. */
 export class BucketRegistrar {
-  private readonly open: () => Registry;
+  private readonly open: () => RegistryEntries;
   private readonly budget: { run(callee: string, call: () => Promise<void>): Promise<void> };
 
   constructor(bucket: R2Bucket, namespace: DurableObjectNamespace, budget: BucketRegistrar["budget"]) {
-    this.open = () => Registry.of(bucket, namespace);
+    this.open = () => new RegistryEntries(bucket, registryIdOf(namespace), logged);
     this.budget = budget;
   }
 
@@ -50,7 +50,7 @@ export class BucketRegistrar {
     });
   }
 
-  private attempt(work: (registry: Registry) => Promise<void>): Promise<boolean> {
+  private attempt(work: (registry: RegistryEntries) => Promise<void>): Promise<boolean> {
     const workUntil = (signal: AbortSignal): Promise<void> =>
       new Promise((resolve, reject) => {
         signal.addEventListener("abort", reject);
@@ -65,8 +65,13 @@ export class BucketRegistrar {
   }
 }
 
+function logged(error: unknown): never {
+  logBucketFailure(error);
+  throw error;
+}
+
 /** If the entry of a saved group is missing, keys have been deleted from the bucket. The health report shows that loss. */
-async function notify(registry: Registry, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
+async function notify(registry: RegistryEntries, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
   // A bucket lock can refuse to overwrite the entry. We ignore that here, because the backup that follows the notice
   // updates the entry too, and reports the lock.
   const wasKnown = await registry.register(entry).catch(ignoringLock);
@@ -75,7 +80,7 @@ async function notify(registry: Registry, { entry, round, noticeMs, wasSaved }: 
 }
 
 /** Whether the bucket has the group's last backup, or the notice that leads to its next one. */
-async function isCovered(registry: Registry, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
+async function isCovered(registry: RegistryEntries, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
   if (noticeMs !== null) return await registry.has(registry.noticeOf(group, noticeMs, round).key);
   const entry = await registry.entry(group);
   return entry !== undefined && (await registry.hasLastBackup(entry));
