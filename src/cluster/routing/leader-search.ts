@@ -20,7 +20,7 @@ import { maxSilenceMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
 import { failureMessages, overloadError } from "./refusals.ts";
-import { RequestTrace } from "./request-trace.ts";
+import { RequestTrace } from "./request-log.ts";
 import { isProposal, type Pause, readCall, RetryLoop, type Route, type RouteStep } from "./retry-loop.ts";
 import {
   afterDiscovery,

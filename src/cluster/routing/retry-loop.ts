@@ -8,13 +8,19 @@
  */
 
 import { systemGroup } from "../../env.ts";
-import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
+import {
+  type Attempt,
+  type Consistency,
+  internalPath,
+  keylessMark,
+  type MemberSpecification,
+  type ReadBounds,
+} from "../../protocol/calls.ts";
 import type { RequestLine } from "../../protocol/monitor.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";
-import { Attempts } from "./attempts.ts";
 import { failingEntryError } from "./failing-entry.ts";
 import type { GroupView } from "./group-view.ts";
 import { LeaderMonitor } from "./health/leader-monitor.ts";
@@ -22,7 +28,7 @@ import { holdsForMajority } from "./health/member-walk.ts";
 import { maxSilenceMs } from "./health/node-health.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
 import { failureMessages, type FinalError, overloadError } from "./refusals.ts";
-import { RequestTrace } from "./request-trace.ts";
+import { RequestTrace } from "./request-log.ts";
 import {
   attemptMsOf,
   backoffLimitMs,
@@ -279,6 +285,30 @@ export class RetryLoop {
     const { ambiguous, position } = this.state;
     const known = { ...details, ambiguous, position };
     return failingEntryError(this.nodes, this.target, code, known) ?? leaderError(this.call, code, message, known);
+  }
+}
+
+/**
+ * Numbers the attempts of one request. An attempt that the Worker has given up can still arrive, even after its retry.
+ * The attempts of a write that may be repeated therefore carry a number and the leader's term, so that a node can
+ * refuse an earlier one that arrives late.
+ */
+export class Attempts {
+  /** The id of the request. Drawn for the first number, because most requests need none. */
+  private request: string | undefined;
+  private readonly write: string | undefined;
+  private last = 0;
+
+  /** @param write the name of the write, if a client may repeat the request; see `nameOfWrite` */
+  constructor(write?: string) {
+    this.write = write;
+  }
+
+  next(term: number, seenIndex: number, isKeyless: boolean, willRetry: boolean): Attempt {
+    this.last += 1;
+    const request = (this.request ??= crypto.randomUUID());
+    const write = isKeyless ? keylessMark + request : (this.write ?? request);
+    return { term, write, request, number: this.last, seenIndex, willRetry };
   }
 }
 
