@@ -9,7 +9,6 @@
  * their ids and results in the order of the log, and expires as a whole.
  */
 
-import type { Sql } from "../../sql/sql.ts";
 import { equalBytes } from "../bytes/compare.ts";
 import { decodeHex } from "../bytes/hex.ts";
 import { ByteReader, ByteWriter, concatenate } from "../bytes/records.ts";
