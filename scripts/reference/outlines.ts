@@ -199,8 +199,13 @@ export const outlines: readonly Outline[] = [
           "This page is part of [the library's reference](library.md). To learn the subject, read docs/raft/state-machines.md.",
         setup: "In the examples, `sql` is the argument of `createStateMachine`.",
         sections: {
-          "State machines": "ReplicatedObject StateMachine CommittedCommand Sql allTables exactlyOnce digestTables",
-          "Hooks for speed and space": "StateMachineHooks noSpace",
+          "State machines": "StateMachine CommittedCommand Sql ReplicatedObject exactlyOnce",
+          "Optional hooks": "StateMachineHooks",
+          "Timers and streams": "TimerHooks StreamHooks Sink Subscription",
+          "Versions and recovery": "VersionHooks RecoveryHooks",
+          Tables: "TableHooks allTables digestTables DigestPart",
+          "Space and load": "CapacityHooks CacheHooks LoadHooks LeadershipHooks",
+          "Predicted and prepared commands": "PredictionHooks PreparationHooks NextEntry FreeSpace noSpace",
         },
       },
       {

@@ -9,7 +9,7 @@
  */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";
-import { commandIdBytes } from "../state-machine.ts";
+import { commandIdBytes } from "../node/contract/versions.ts";
 import {
   decode,
   formatVersion,

@@ -10,10 +10,10 @@ import { equalBytes } from "../bytes/compare.ts";
 import { encodeHex } from "../bytes/hex.ts";
 import { tagBytes } from "../cluster/client/call-keys.ts";
 import { deletedAtOnce, type KeptResults, rowBytes } from "./kept-results.ts";
-import type { StateMachine } from "../state-machine.ts";
+import type { HostedMachine } from "../node/contract/internal.ts";
 import { decodeEnvelope, encodeEnvelope, type Envelope, outcomes } from "./envelope.ts";
 
-type Hooks = Required<Pick<StateMachine, "addedBytes" | "grows" | "keptResult" | "mustWait" | "sweeps">>;
+type Hooks = Required<Pick<HostedMachine, "addedBytes" | "grows" | "keptResult" | "mustWait" | "sweeps">>;
 
 const maxSweeps = 256;
 
@@ -33,7 +33,7 @@ export function earlierResult(kept: KeptResults, { id, fingerprint }: Envelope):
  *
  * @param resultBytes returns about how long the next result will be
  */
-export function keepingHooks(machine: StateMachine, kept: KeptResults, resultBytes: () => number): Hooks {
+export function keepingHooks(machine: HostedMachine, kept: KeptResults, resultBytes: () => number): Hooks {
   const hasExpired = ({ id }: Envelope, timeMs: number): boolean =>
     (kept.find(encodeHex(id))?.untilMs ?? timeMs) < timeMs;
   const deletedNext = (timeMs: number) => kept.oldest(deletedAtOnce.call, timeMs);

@@ -22,7 +22,7 @@ import {
 } from "../../protocol/machine-exports.ts";
 import { awaitsImport, recoveryConfirmation } from "../../protocol/membership.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { answer, answerJson, badRequest, refuse } from "../base/answers.ts";
 import { messageOf, refusal, type Refused } from "../base/refusals.ts";
 import type { Task } from "../turn/scheduler.ts";
@@ -284,7 +284,7 @@ export function restoredExportOf({ driver }: Node, { tables }: NodeLifecycle): s
   return restored === undefined || hasCommandAfter(driver.raft, restored.index) ? undefined : restored.exportId;
 }
 
-export function laterExportRefusal(machine: StateMachine, { rules }: ExportDescription): Refused | null {
+export function laterExportRefusal(machine: HostedMachine, { rules }: ExportDescription): Refused | null {
   if (canApply(machine, rules)) return null;
   const cause = `The export has the rules ${rules}, and the deployed state machine only ${machine.rules ?? 0}`;
   return refusal("foreign_export", `${cause}. Deploy the newer code first.`);

@@ -12,7 +12,7 @@ import { internalHeader } from "../../protocol/calls.ts";
 import { machineTables } from "../../sql/definitions.ts";
 import { isOfStore, keptResultsTable } from "../../sql/own-names.ts";
 import type { Sql } from "../../sql/sql.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
 import type { Node } from "../node.ts";
 import { machinePaths } from "./client-calls.ts";
@@ -40,7 +40,7 @@ export function otherMachineRefusal(
   runsClass: boolean,
 ): Refused | null {
   const meant = machinePaths.has(path) ? headers.get(internalHeader.machine) : null;
-  const machine: Partial<StateMachine> = node.environment.machine;
+  const machine: Partial<HostedMachine> = node.environment.machine;
   if (meant === "once") {
     // A program's own wrapper around `exactlyOnce` may pass on only the members that it knows.
     const isWrapped = machine.readsEnvelopes ?? machine.tables?.includes(keptResultsTable) === true;

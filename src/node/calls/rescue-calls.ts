@@ -23,7 +23,7 @@ import { machineTables } from "../../sql/definitions.ts";
 import { asidePrefix, keptResultsTable } from "../../sql/own-names.ts";
 import { hasRows, readSchema } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "../base/answers.ts";
 import { messageOf, refusal, type Refused } from "../base/refusals.ts";
 import type { Timers } from "../base/timers.ts";
@@ -57,7 +57,7 @@ export class RescueCalls {
   private readonly host: RescueHost;
   /** The tables of a suspended node, with an open cut. */
   private exported: MachineSnapshots | null = null;
-  private trial: { readonly store: MachineSnapshots; readonly machine: StateMachine } | null = null;
+  private trial: { readonly store: MachineSnapshots; readonly machine: HostedMachine } | null = null;
   /** The outcome of the last page, for a caller that has lost the response. */
   private verdict: TrialAnswer | Refused | null = null;
   private cancelCleaning: (() => void) | undefined;

@@ -1,4 +1,23 @@
-/** Streams of messages from a state machine to its subscribers. */
+/** The subscribers of a state machine. */
+
+/** For streams of messages about the state. */
+export interface StreamHooks {
+  /**
+   * Opens a stream of messages about the state, on the node that the subscriber has reached. Never throws: for an
+   * invalid request it writes a message with the reason, and ends the stream. The node holds messages back until it has
+   * stored the state that they describe.
+   */
+  subscribe?(request: Uint8Array, sink: Sink): Subscription;
+
+  /** Called after commands were applied and stored. Sends subscribers what is new. */
+  publish?(): void;
+
+  /**
+   * Returns true while a subscriber's connection was too full for messages that are still to come. The node then
+   * continues to call `tick`.
+   */
+  hasPendingMessages?(): boolean;
+}
 
 /** The connection that receives the messages of a subscription. */
 export interface Sink {

@@ -50,7 +50,7 @@ export interface Report extends Digest {
    * missing once the pass has ended.
    */
   readonly unchecked?: string;
-  /** See `StateMachine.mayDiffer`. */
+  /** See `HostedMachine.mayDiffer`. */
   readonly mayDiffer?: true;
   /** See `StateComparison.isPartial`. */
   readonly isPartial?: true;

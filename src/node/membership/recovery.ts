@@ -11,7 +11,7 @@ import { isStorageFull } from "../capacity/crash-history.ts";
 import { messageOf } from "../base/refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { type EntryId, isAmong } from "../base/skips.ts";
 import { commandOf } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
@@ -27,7 +27,7 @@ export interface Survivor {
   readonly membership: MembershipStorage;
   readonly snapshots: SnapshotStore;
   /** The state machine, with the state as of the last applied entry. */
-  readonly machine: StateMachine;
+  readonly machine: HostedMachine;
   /** Called before the state machine applies an entry, and with null after it. */
   readonly applying?: (entry: EntryId | null) => void;
 }

@@ -12,7 +12,7 @@ import { readStatements } from "../../sql/statement.ts";
 import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Bindings } from "../base/machine-sql.ts";
 import { writesNow, writesVarying } from "../guard/guarded-sql.ts";
@@ -28,7 +28,7 @@ export interface StartHost {
   transaction(work: () => void): void;
 }
 
-export type CreateMachine = (sql: Sql, world: StartWorld) => StateMachine;
+export type CreateMachine = (sql: Sql, world: StartWorld) => HostedMachine;
 
 /** 400 days, an hour, a minute, a second and a millisecond, so that each part of a date is another one. */
 const trialAheadMs = 400 * 86_400_000 + 3_661_001;
@@ -72,7 +72,7 @@ export class MachineStart {
    *
    * @throws if it changes rows in a new way and changes no definition, because the program expects that to take effect
    */
-  run(create: CreateMachine): StateMachine {
+  run(create: CreateMachine): HostedMachine {
     const known = this.record?.startWrites;
     const isComplete = known !== undefined && known.length < maxRemembered;
     let machine = this.attempt(create);
@@ -101,7 +101,7 @@ export class MachineStart {
    *
    * A start may read the clock for other things than its rows, such as a log line. To find out, it is tried at another time.
    */
-  private attempt(create: CreateMachine): StateMachine | null {
+  private attempt(create: CreateMachine): HostedMachine | null {
     let isInDoubt = false as boolean;
     const machine = this.tryAt(0, create, ({ isRead }) => {
       if (this.changes.size > 0 && !this.hasDefined) return false;
@@ -117,8 +117,8 @@ export class MachineStart {
   }
 
   /** Runs the start, and undoes it unless `keeps` returns true. */
-  private tryAt(aheadMs: number, create: CreateMachine, keeps: (world: StartWorld) => boolean): StateMachine | null {
-    let machine: StateMachine | null = null;
+  private tryAt(aheadMs: number, create: CreateMachine, keeps: (world: StartWorld) => boolean): HostedMachine | null {
+    let machine: HostedMachine | null = null;
     const world = { aheadMs, isRead: false };
     this.changes.clear();
     [this.changesLength, this.newChange, this.varying] = [0, null, null];

@@ -23,7 +23,7 @@ export interface ReplicaRecord {
   readonly source?: string | undefined;
   /** Whether the state was deleted to free space for the snapshot that is to replace it. */
   readonly isEmptied?: boolean;
-  /** Whether the state is from a snapshot that no release up to 0.2.0 can have sent. Only kept for `StateMachine.mayDiffer`. */
+  /** Whether the state is from a snapshot that no release up to 0.2.0 can have sent. Only kept for `HostedMachine.mayDiffer`. */
   readonly isExactCopy?: boolean;
   /** Whether a user's state machine on this node has ever had `predictResult`, even if its present code has not. */
   readonly predicts?: boolean;

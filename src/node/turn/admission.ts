@@ -7,7 +7,7 @@
  */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { refusal } from "../base/refusals.ts";
 
 /** An accepted request waits about this long at most. Requests that would wait longer are refused. */
@@ -112,9 +112,9 @@ export class Admission {
 export class RequestGate {
   readonly writes = new Admission();
   readonly reads = new Admission();
-  private readonly machine: () => Pick<StateMachine, "isUrgent">;
+  private readonly machine: () => Pick<HostedMachine, "isUrgent">;
 
-  constructor(machine: () => Pick<StateMachine, "isUrgent">) {
+  constructor(machine: () => Pick<HostedMachine, "isUrgent">) {
     this.machine = machine;
   }
 

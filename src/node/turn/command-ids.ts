@@ -13,7 +13,7 @@ import { decodeHex } from "../../bytes/hex.ts";
 import { concatenate } from "../../bytes/records.ts";
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { commandIdBytes } from "../../state-machine.ts";
+import { commandIdBytes } from "../contract/versions.ts";
 
 /**
  * The last two bytes of each id. A command without an id can happen to end with them too. The only effect is that a

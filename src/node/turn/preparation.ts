@@ -13,7 +13,7 @@
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { FreeSpace, NextEntry } from "../contract/preparation.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import type { Applier } from "./applier.ts";
 import { Budget } from "./budget.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -22,7 +22,7 @@ import type { Scheduler } from "./scheduler.ts";
  * Whether a restarted leader must be elected again instead of continuing its term. Its first command may depend on the
  * version of the state machine that its peers run (their rules), and only an election shows that in time.
  */
-export function needsElection(machine: StateMachine): boolean {
+export function needsElection(machine: HostedMachine): boolean {
   return machine.prepare !== undefined && machine.needsRules !== false;
 }
 

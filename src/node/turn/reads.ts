@@ -12,7 +12,7 @@
 import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import { MemoryBudget, type Share } from "../../support/memory.ts";
 import {
   behindTimeout,
@@ -192,7 +192,7 @@ interface StartedRead {
   readonly read: Read;
   /** Null before the first step, and after the state that it read was deleted. */
   steps: Steps | null;
-  machine: StateMachine | null;
+  machine: HostedMachine | null;
   /** The index of the state that it reads. */
   index: number;
   /** How often it had to begin again, because its state was deleted. */
@@ -228,7 +228,7 @@ const noResult = new Uint8Array(0);
 
 /** Answers reads from the state machine, long ones in steps, between which the node handles other events. */
 export class ReadSteps {
-  private readonly current: (nowMs: number) => StateMachine;
+  private readonly current: (nowMs: number) => HostedMachine;
   private readonly raft: Pick<Raft, "log" | "clusterTime" | "configuration">;
   private readonly scheduler: Scheduler;
   private readonly memory: MemoryBudget;
@@ -246,7 +246,7 @@ export class ReadSteps {
 
   /** @param current see `Applier.current` */
   constructor(
-    current: (nowMs: number) => StateMachine,
+    current: (nowMs: number) => HostedMachine,
     raft: Pick<Raft, "log" | "clusterTime" | "configuration">,
     scheduler: Scheduler,
     memory = new MemoryBudget(),
@@ -469,6 +469,6 @@ function stepsAtOnce({ read, restarts, startedAtMs }: StartedRead, nowMs: number
 }
 
 /** A state machine without steps does everything in the first one. */
-function stepsOf(machine: StateMachine, query: Uint8Array, timeMs: number): Steps {
+function stepsOf(machine: HostedMachine, query: Uint8Array, timeMs: number): Steps {
   return machine.queryInSteps?.(query, timeMs) ?? { next: () => ({ done: true, value: machine.query(query, timeMs) }) };
 }

@@ -7,7 +7,7 @@
  * state machine. So the driver calls `propose` at the start of each turn, and `tell` at its end.
  */
 
-import type { StateMachine } from "../../state-machine.ts";
+import type { HostedMachine } from "../contract/internal.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { blockedPollMs, type Preparation } from "./preparation.ts";
@@ -72,7 +72,7 @@ export class StateMachineTimerSource {
 
   /** Reports to the core when the next timer is due. Only a leader or a quiescent node needs to know. */
   tell(
-    machine: Pick<StateMachine, "nextTimerMs" | "nextLeaseEndMs" | "needsRenewalBy"> & {
+    machine: Pick<HostedMachine, "nextTimerMs" | "nextLeaseEndMs" | "needsRenewalBy"> & {
       readonly timerCommand?: unknown;
     },
   ): void {
@@ -92,7 +92,7 @@ export class StateMachineTimerSource {
   }
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
-  propose(current: () => StateMachine, preparation: Preparation, nowMs: number, capacity: Capacity): void {
+  propose(current: () => HostedMachine, preparation: Preparation, nowMs: number, capacity: Capacity): void {
     // An unapplied command or a lost peer may have ended the timer, so it is read again from the current state.
     if (this.raft.timerIsDue(nowMs)) {
       this.isTold = false;

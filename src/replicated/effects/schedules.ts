@@ -12,7 +12,7 @@
 
 import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";
 import { hasTable } from "../../sql/definitions.ts";
-import type { FailingSchedule } from "../../node/contract/status.ts";
+import type { FailingSchedule } from "../../node/contract/internal.ts";
 import type { Sql } from "../../sql/sql.ts";
 import { deleteMarks, isHalfRestored, isVacant, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";

@@ -7,7 +7,7 @@
  */
 
 import { hasTable } from "../../sql/definitions.ts";
-import type { UnseenRefusal } from "../../node/contract/status.ts";
+import type { UnseenRefusal } from "../../node/contract/internal.ts";
 import type { Sql } from "../../sql/sql.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";

@@ -1,6 +1,6 @@
 /**
  * Blocks a leader's commands until states that releases up to 0.2.0 have written are compared
- * (`StateMachine.mayDiffer`).
+ * (`HostedMachine.mayDiffer`).
  *
  * A replicated class runs each call on the leader, and the log gets the changed rows by their keys. That needs exactly
  * equal states, and the snapshots of 0.2.0 were not exact. So after an upgrade, commands wait for the first check, in

@@ -1,0 +1,95 @@
+/** The hooks that only this package's own state machines define. The package does not export them. */
+
+import type { StateMachine } from "../../state-machine.ts";
+
+/** A state machine as its node sees it. */
+export interface HostedMachine extends StateMachine, EnvelopeHooks, StoreHooks, ClassHooks {}
+
+/** The hooks by which `exactlyOnce` keeps results. */
+interface EnvelopeHooks {
+  /** Whether `apply` takes a command in the envelope of `raftGroup`. */
+  readonly readsEnvelopes?: true;
+
+  /** Returns the secret random bytes that came with a command of `raftGroup`. With this hook, `apply` gets one command at a time. */
+  seedOf?(command: Uint8Array): Uint8Array | undefined;
+
+  /** Surrounds the calls of `apply` that `seedOf` has made of one batch, so that their results can be stored together. */
+  together?<Result>(apply: () => Result): Result;
+
+  /** Returns the result of a command that repeats an applied one. */
+  keptResult?(command: Uint8Array, timeMs: number): Uint8Array | undefined;
+
+  /**
+   * Returns commands that only delete expired results. The leader proposes them at once, while a command waits for `mustWait` or
+   * for space.
+   *
+   * @param openEntries how many entries are applied before them
+   */
+  sweeps?(timeMs: number, openEntries: number): readonly Uint8Array[];
+}
+
+/** The hooks of the key-value store. Replicated classes use `minRules` too. */
+interface StoreHooks {
+  /**
+   * Rules that every release which may be a member can apply. The leader uses them without asking its peers, so also
+   * while one is down.
+   */
+  readonly minRules?: number;
+
+  /**
+   * Returns true if a command changes nothing that a present subscriber receives, whatever commands come before it. A leader
+   * with subscribers predicts only such commands, and applies all others at once.
+   */
+  isUnwatched?(command: Uint8Array): boolean;
+
+  /**
+   * Returns true while a timer command would do harm if an entry before it had removed its cause. The leader then
+   * proposes it only when its whole log is applied.
+   */
+  timerNeedsCause?(): boolean;
+}
+
+/** The hooks of replicated classes. */
+interface ClassHooks {
+  /**
+   * Whether a snapshot of 0.2.0 may have changed this state. If that is true at any node, the commands of `prepare` wait
+   * until all of the leader's state is compared, also while it is disputed.
+   */
+  mayDiffer?(): boolean;
+
+  /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
+  readonly readMethods?: readonly string[];
+
+  /** Whether the log keeps the result of each call of a class that is not among its `readMethods`. */
+  readonly keepsResults?: boolean;
+
+  /** Shown in a node's status. */
+  readonly unseenRefusal?: UnseenRefusal | undefined;
+
+  /** Shown in a node's status. */
+  readonly failingSchedule?: FailingSchedule | undefined;
+
+  /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
+  readonly startup?: { readonly step: number; readonly failure?: string; readonly awaitsRestore?: true };
+}
+
+/** A scheduled method or the alarm of a replicated class that has thrown, and waits for its retry. */
+export type FailingSchedule = {
+  readonly method: string;
+  /** What `unschedule` takes. Missing for the alarm. */
+  readonly id?: number;
+  /** When it was first due, in milliseconds since 1970. */
+  readonly sinceMs: number;
+};
+
+/** Something that a replicated class is not allowed to do, and of which no caller got the error. */
+export interface UnseenRefusal {
+  /** Empty for work outside of a call. */
+  readonly method: string;
+  readonly reason: string;
+  /** In milliseconds since 1970. */
+  readonly atMs: number;
+}
+
+/** The error of a command for which `apply` has not returned what it must. */
+export const invalidResults = "apply() must return an array with one Uint8Array for each command, and can't be async.";
