@@ -1,7 +1,8 @@
 /** Reports the nodes, the health, the backup and the cost of one group of any kind. */
 
 import { plansClass } from "../cluster/base/backup-plan.ts";
-import { type BackupState, backupStateOf, identityOf, readBackupNote } from "../cluster/health/backup-age.ts";
+import { readBackupNote } from "../backup/archive/outcomes.ts";
+import { type BackupState, backupStateOf, identityOf } from "../cluster/health/backup-age.ts";
 import { costOf, usageOf } from "../cluster/health/cost.ts";
 import { emptyStartFindings } from "../cluster/health/empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "../cluster/health/findings.ts";

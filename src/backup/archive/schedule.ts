@@ -16,7 +16,7 @@ import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ignoringLock } from "../../support/bucket-calls.ts";
 import { ApiError, groupDeleted, hasCode, ignoring } from "../../cluster/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
-import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";
+import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "./outcomes.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { type Ask, foundIn } from "../../cluster/base/answers.ts";
 import { deploymentTarget, storeTarget, type Target } from "../../cluster/access/target.ts";

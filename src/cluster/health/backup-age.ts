@@ -1,10 +1,6 @@
-/**
- * Records the outcome of each backup at the monitor, so that a report needs no list of the bucket.
- *
- * The monitor is one unreplicated object of the deployment, which keeps a note for each group. Backups write to that
- * note. Health reports read it, and `backupStateOf` derives findings such as `backup_old` from it.
- */
+/** Derives findings such as `backup_old` from the noted outcome of a group's last backup. */
 
+import type { BackupNote } from "../../backup/archive/outcomes.ts";
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import type { Env } from "../../env.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
@@ -13,17 +9,8 @@ import { formatDuration } from "../../support/format.ts";
 import { readBackupPlan } from "../base/backup-plan.ts";
 import { isPlanned } from "../store/planned-groups.ts";
 import { ApiError } from "../base/errors.ts";
-import { type GroupReport, maxStatusMs } from "../members/node-status.ts";
+import type { GroupReport } from "../members/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
-import { askMonitor } from "../base/monitor.ts";
-
-export interface BackupNote {
-  /** When the bucket was last known to have the present state of the group with this epoch. */
-  readonly backup?: { readonly atMs: number; readonly epoch: number };
-  readonly backupFailed?: boolean;
-}
-
-export type BackupOutcome = BackupNote & { readonly group: string };
 
 export interface BackupState {
   /** Whether the cron trigger backs the group up. */
@@ -53,37 +40,6 @@ export interface GroupIdentity {
  * for a daily one.
  */
 export const maxBackupAgeMs = 26 * 3_600_000;
-
-export function backupMade(group: string, epoch: number): BackupOutcome {
-  return { group, backup: { atMs: Date.now(), epoch }, backupFailed: false };
-}
-
-export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Promise<void> {
-  if (notes.length > 0) await askMonitor(env, { kind: "write", notes });
-}
-
-/**
- * Sorts groups by their last backups, the oldest first. Groups without a known backup come before all others, in the
- * given order.
- */
-export async function byBackupAge(
-  env: Env,
-  groups: readonly string[],
-): Promise<readonly { readonly group: string; readonly hasFailed: boolean }[]> {
-  const all = (await askMonitor<readonly BackupOutcome[]>(env, { kind: "backups" })) ?? [];
-  const notes = new Map(all.map((note) => [note.group, note]));
-  const savedMs = (group: string): number => notes.get(group)?.backup?.atMs ?? 0;
-  return groups
-    .toSorted((one, other) => savedMs(one) - savedMs(other))
-    .map((group) => ({ group, hasFailed: notes.get(group)?.backupFailed === true }));
-}
-
-/** Undefined without a bucket, or if the monitor does not respond. */
-export async function readBackupNote(env: Env, group: string): Promise<BackupNote | undefined> {
-  if (env.RAFT_BACKUPS === undefined) return undefined;
-  const notes = await askMonitor<readonly BackupNote[]>(env, { kind: "read", group }, maxStatusMs);
-  return notes === undefined ? undefined : (notes[0] ?? {});
-}
 
 export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {
   const starts = statuses.map(({ usage }) => usage.firstMs);

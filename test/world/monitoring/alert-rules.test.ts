@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { backupMade, noteBackups } from "../../../src/cluster/health/backup-age.ts";
+import { backupMade, noteBackups } from "../../../src/backup/archive/outcomes.ts";
 import { findingCodes } from "../../../src/cluster/health/findings.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { isLong } from "../../support/extent.ts";

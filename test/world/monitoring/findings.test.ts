@@ -6,7 +6,7 @@ import { changeRecords } from "../../../src/backup/restore/target-records.ts";
 import type { DeploymentHealth, GroupState } from "../../../src/client/index.ts";
 import { groupTarget } from "../../../src/cluster/access/target.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
-import { noteBackups } from "../../../src/cluster/health/backup-age.ts";
+import { noteBackups } from "../../../src/backup/archive/outcomes.ts";
 import { type FindingCode, findingCodes, type Health } from "../../../src/cluster/health/findings.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { presets } from "../../../src/config/defaults.ts";
