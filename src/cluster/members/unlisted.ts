@@ -8,7 +8,6 @@
  * running the old group beside the new one.
  */
 
-import { parseJson } from "../../../bytes/json.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../bytes/json.ts";
 import {
