@@ -196,6 +196,15 @@ const runnable = ownTest
   .replace("durable-raft/testing", import.meta.resolve("../../../src/local/testing.ts"));
 await import(`data:text/javascript,${encodeURIComponent(runnable)}`);
 
+test("the class on the manual's first page is that of the README, whose example runs", () => {
+  const blocks = readBlocks("README.md");
+  const program = blocks.find(({ text }) => text.includes("extends Replicated"));
+  const [shown] = readBlocks("docs/README.md");
+  expect(shown?.text).toContain("extends Replicated");
+  expect(program?.text).toContain(shown?.text);
+  expect(readSessions(blocks.filter(({ heading }) => heading === program?.heading))).toHaveLength(1);
+});
+
 test("the examples are found", () => {
   const count = (page: string) => readSessions(readBlocks(page)).flatMap(({ examples }) => examples).length;
   const references = ["http-coordination", "http-admin", "errors", "raftctl", "etcd"];
