@@ -15,11 +15,12 @@ import { bindingTimeoutHeader, bindingUrl } from "../client/transport/http.ts";
 import { parsePartition, partitionMark } from "../client/base/partition-name.ts";
 import type { Access } from "../cluster/access/access.ts";
 import { refuseRequestInMaintenance } from "../cluster/access/maintenance.ts";
-import { ApiError, bindingTerms } from "../cluster/base/errors.ts";
+import { ApiError } from "../cluster/base/errors.ts";
 import { defaultGroup } from "../cluster/access/target.ts";
 import { TokenDirectory } from "../cluster/system/tokens/token-directory.ts";
 import { type Env, systemGroup } from "../env.ts";
 import { type BindingProps, cluster, readProps, registrar } from "./session.ts";
+import { bindingAdvice } from "./failure.ts";
 
 const root = `${bindingUrl}/v1/`;
 
@@ -54,7 +55,7 @@ function withTimeout(request: Request, timeoutMs: number): Request {
 }
 
 function bindingApp(): ApiApp {
-  const created = baseApp(cluster, registrar, bindingTerms);
+  const created = baseApp(cluster, registrar, bindingAdvice);
   guardRoutes(created, authorize, "binding");
   addResources(created, [""], cluster, groupRoutes(new TokenDirectory(cluster)));
   addResources(created, groupBases, cluster, storeRoutes);

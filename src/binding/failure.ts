@@ -1,7 +1,18 @@
 /** Errors of the binding, which reach other Workers without their class. */
 
-import { ApiError, bindingTerms, type ErrorCode, internalError } from "../cluster/base/errors.ts";
+import { ApiError, type ErrorCode, internalError } from "../cluster/base/errors.ts";
 import { SentWrites } from "../cluster/client/sent-writes.ts";
+import { keyAdvice } from "../api/advice.ts";
+import { type Advice, plainAdvice } from "../cluster/base/advice.ts";
+
+export const bindingAdvice: Advice = {
+  ...plainAdvice,
+  ...keyAdvice("idempotencyKey"),
+  minIndex: "A bookmark",
+  canForceChange: true,
+  checkMembers: "Check with listMembers() of RaftAdmin.",
+  remedies: { group_not_found: (group) => `new RaftAdmin(connect()).putGroup("${group}") creates it.` },
+};
 
 /**
  * The error that a binding throws. If the caller's compatibility date is 2026-04-21 or later, it receives an `Error`
@@ -49,6 +60,6 @@ export async function withPublicErrors<Value>(
 }
 
 function raftErrorOf(error: ApiError): RaftError {
-  const message = error.messageIn(bindingTerms);
+  const message = error.messageIn(bindingAdvice);
   return new RaftError(error, `${error.code}: ${message}`);
 }

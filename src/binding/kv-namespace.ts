@@ -20,7 +20,7 @@ import type { ListQuery } from "../kv/query-model.ts";
 import { deleteOperation, listQuery, oneKey, putOperation, single } from "../kv/operations.ts";
 import { expirationIn, expiringType } from "../support/expiring-type.ts";
 import { entriesBytes, holdingAnswers, parsedBytes, reserveResult, withMemoryFor } from "./call-memory.ts";
-import { withPublicErrors, RaftError } from "./failure.ts";
+import { bindingAdvice, RaftError, withPublicErrors } from "./failure.ts";
 import {
   bulkType,
   complain,
@@ -39,6 +39,7 @@ import {
 } from "./kv-rules.ts";
 import { bulkValueAs, metadataIn, valueAs } from "./kv-values.ts";
 import { type BindingProps, openStore } from "./session.ts";
+import { plainAdvice } from "../cluster/base/advice.ts";
 
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
@@ -189,10 +190,13 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   }
 }
 
+/** Workers KV has no idempotency keys. */
+const kvAdvice = { ...bindingAdvice, retry: plainAdvice.retry };
+
 /** Throws errors in the words of Workers KV, with `code` and `ambiguous` of this store. */
 function call<Value>(method: string, work: (writes: SentWrites) => Promise<Value>): Promise<Value> {
   return withPublicErrors(work, (error: ApiError) => {
-    return new RaftError(error, `KV ${method} failed: ${statusOfCode(error.code)} ${error.message}`);
+    return new RaftError(error, `KV ${method} failed: ${statusOfCode(error.code)} ${error.messageIn(kvAdvice)}`);
   });
 }
 

@@ -7,6 +7,7 @@
  */
 
 import { ApiError, type ErrorCode, logBug } from "../cluster/base/errors.ts";
+import { httpAdvice } from "../api/advice.ts";
 
 /** gRPC codes by name, with the HTTP status that etcd's gateway returns for each. */
 const codes = {
@@ -135,6 +136,9 @@ const inDoubt: Row = ["unavailable", "etcdserver: request timed out, possibly du
 /** Errors whose texts leave the outcome open. Clients take any other one for a refusal. */
 const uncertain: ReadonlySet<ErrorCode> = new Set(["timeout", "unavailable", "transfer_failed"]);
 
+/** etcd's calls take no `force`. */
+const etcdAdvice = { ...httpAdvice, canForceChange: false };
+
 export function statusOf(error: unknown): StatusError {
   if (error instanceof StatusError) return error;
   if (!(error instanceof ApiError)) {
@@ -145,8 +149,8 @@ export function statusOf(error: unknown): StatusError {
   // If a limit of the platform is the cause, our message is appended, because no other field can report it. That is not
   // done if the outcome is unknown, because clients then need etcd's exact text.
   if (text?.[0] === "unavailable" && !error.ambiguous && "platform" in error.facts) {
-    return new StatusError("unavailable", `${text[1]}: ${error.message}`);
+    return new StatusError("unavailable", `${text[1]}: ${error.messageIn(etcdAdvice)}`);
   }
   if (text !== undefined) return new StatusError(...text);
-  return new StatusError(ownTextCodes[error.code] ?? "unknown", `etcdserver: ${error.message}`);
+  return new StatusError(ownTextCodes[error.code] ?? "unknown", `etcdserver: ${error.messageIn(etcdAdvice)}`);
 }

@@ -9,7 +9,7 @@ import type { Target } from "../cluster/access/target.ts";
 import { readMembers } from "../env.ts";
 import type { MemberSpecification, NodeStatus } from "../protocol/calls.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
-import { clientOf, reworded } from "../cluster/client/binding-clients.ts";
+import { clientOf } from "../cluster/client/binding-clients.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
 export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
@@ -82,9 +82,7 @@ export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdm
         if (confirm !== recoveryConfirmation) {
           throw new ApiError("not_confirmed", `Confirm the loss with { confirm: "${recoveryConfirmation}" }.`);
         }
-        await recoverGroup(clientOf(target), target, { node, force, probe }).catch(
-          reworded(/force=true/g, "{ force: true }"),
-        );
+        await recoverGroup(clientOf(target), target, { node, force, probe });
       }),
   };
 }
@@ -146,5 +144,5 @@ function readNodes(nodes: readonly ObjectNode[], names: readonly string[] = []):
 async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {
   const wanted = readNodes(nodes);
   refuseMoves((await clientOf(target).leaderStatus(target)).status.members, wanted);
-  await placeGroup(clientOf(target), target, wanted, "replace").catch(reworded(/ force=true[^.]*\./g, ""));
+  await placeGroup(clientOf(target), target, wanted, "replace");
 }

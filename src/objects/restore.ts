@@ -23,6 +23,7 @@ import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { BackupKind, OpenBackup } from "./backup-kind.ts";
 import type { FoundObject } from "./lookup.ts";
+import { httpAdvice } from "../api/advice.ts";
 
 const maxFailures = 100;
 
@@ -73,7 +74,8 @@ export async function backUpNow(
   const outcome = await backUpObject({ registry, kind, target, reason, notices });
   if (!(outcome instanceof Error)) return outcome;
   const code = outcome instanceof ApiError ? outcome.code : "unavailable";
-  throw new ApiError(code, `The backup of the present state failed: ${outcome.message}`, { ambiguous: false });
+  const cause = outcome instanceof ApiError ? outcome.messageIn(httpAdvice) : outcome.message;
+  throw new ApiError(code, `The backup of the present state failed: ${cause}`, { ambiguous: false });
 }
 
 /** Returns the backup of the state before the first attempt at this restore, or null if there is none. */

@@ -14,7 +14,7 @@ import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
 import { Batch, type BatchLine } from "../../cluster/store/batch.ts";
 import { nameOfWrite } from "../../cluster/base/idempotency.ts";
-import { ApiError, errorJson } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
 import { operationsIn, readLine } from "../operations.ts";
@@ -22,6 +22,7 @@ import { lineJson } from "../operation-results.ts";
 import { headersWith, jsonLinesBody, uncached } from "../respond.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { inGroup, resource, streamResource } from "./resource.ts";
+import { errorJson } from "../advice.ts";
 
 /** The limit of the body is twice that of the encoded commands, because JSON takes more bytes. */
 const maxBodyBytes = 2 * maxBatchBytes;

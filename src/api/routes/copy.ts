@@ -21,6 +21,8 @@ import { readKey } from "../operations.ts";
 import { decodeCursor, encodeCursor } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
+import { spell } from "../../cluster/base/advice.ts";
+import { httpAdvice } from "../advice.ts";
 
 export const copyRoutes = [
   resource("/copy", { POST: (request) => copyKeys(request, false) }),
@@ -37,7 +39,11 @@ async function copyKeys({ request, headers, store }: GroupRequest, moves: boolea
     idempotencyOf(headers),
   );
   const cursor = next === null ? null : `${encodeCursor(next)}.${position.generation}`;
-  return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision, warning }, position);
+  return jsonResponse(
+    200,
+    { keys: copied, skipped, expired, cursor, revision, warning: warning && spell(warning, httpAdvice) },
+    position,
+  );
 }
 
 /**

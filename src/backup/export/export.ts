@@ -14,13 +14,14 @@ import type { LeaseTerms, ListQuery } from "../../kv/query-model.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError, errorJson } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import { pause } from "../../support/time.ts";
 import { type Entry, entryOf, type Lifetime } from "../format/entry.ts";
 import { type ExportHeader, ExportWriter } from "../format/export-writer.ts";
+import { errorJson } from "../../api/advice.ts";
 
 export interface ExportRequest {
   readonly prefix: Uint8Array;

@@ -14,6 +14,7 @@ import { withoutLaterDeployments } from "../archive/deployment.ts";
 import { openArchive } from "../archive/open-archive.ts";
 import { hasLastState } from "../archive/own-state.ts";
 import { backUp } from "../archive/schedule.ts";
+import { httpAdvice } from "../../api/advice.ts";
 
 /** With these settings, `backUp` makes no new copy because of the last one's age, and no backup expires. */
 const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
@@ -58,7 +59,7 @@ export async function betweenBackups<Result>(
   const attempt = (when: string): Promise<boolean> =>
     backUpPendingChanges(store).catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;
-      warnings.push(`The target could not be backed up ${when} the restore. ${error.message}`);
+      warnings.push(`The target could not be backed up ${when} the restore. ${error.messageIn(httpAdvice)}`);
       return false;
     });
   const hasBackup = await attempt("before");

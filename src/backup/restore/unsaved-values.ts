@@ -17,6 +17,7 @@ import { isOfLostGroup } from "../archive/own-state.ts";
 import { backUpPendingChanges, makeFirstBackup } from "./pending-changes.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
 import type { Restore } from "./restore.ts";
+import { httpAdvice } from "../../api/advice.ts";
 
 /** Call it before the restore changes anything. Its error has the number `overwritten`. */
 export async function requireSavedTarget(plan: RestorePlan, restore: Restore): Promise<void> {
@@ -38,7 +39,7 @@ export async function requireSavedTarget(plan: RestorePlan, restore: Restore): P
   await restore.check();
   const loss = `The restore would ${choices.exact ? "replace or delete" : "replace"} ${plural(overwritten, "key")} of ${into.group}, and no backup has the present values.`;
   let remedy = "A new backup would hide that of an earlier group with this name, so restore into another group.";
-  if (saved !== false) remedy = `The backup before the restore has failed. ${saved.message}`;
+  if (saved !== false) remedy = `The backup before the restore has failed. ${saved.messageIn(httpAdvice)}`;
   else if (takesOwnNewest && !(await isOfLostGroup(store.cluster, store.target, plan.archive, moment.backup))) {
     const newest = `The newest backup has revision ${moment.revision}, from ${new Date(moment.timeMs).toISOString()}.`;
     remedy = `To back them up first, name the state with revision= or time=. ${newest}`;

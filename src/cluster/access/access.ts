@@ -20,10 +20,11 @@ import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/key-text.ts
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
 import type { Slot, Slots } from "../../support/slots.ts";
-import { ApiError, groupDeleted, type ErrorMessage, spell } from "../base/errors.ts";
+import { ApiError, groupDeleted } from "../base/errors.ts";
 import { logAccess } from "../base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
 import { isTokenId } from "./secret.ts";
+import { type ErrorMessage, spell, withRemedy } from "../base/advice.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
 export const roles = ["reader", "writer", "admin"] as const;
@@ -180,10 +181,8 @@ export function requireWholeDeployment(access: Access | undefined): void {
 /** @param what completes "You may not …" */
 export function forbidden({ name, scope }: Access, what: ErrorMessage, facts = {}): ApiError {
   logAccess({ event: "forbidden", name, token: scope, reason: `may not ${spell(what)}` });
-  const advice = " GET /v1/token shows what you may do.";
-  return new ApiError("forbidden", (terms) => `You may not ${spell(what, terms)}.${terms.isHttp ? advice : ""}`, {
-    facts,
-  });
+  const message = withRemedy("forbidden", (advice) => `You may not ${spell(what, advice)}.`);
+  return new ApiError("forbidden", message, { facts });
 }
 
 /** Whether all keys of a span are in the ranges. */

@@ -3,6 +3,7 @@
 import type { MembershipRefusalCode } from "../../protocol/membership.ts";
 import { logAccess } from "./log.ts";
 import type { Position } from "./position.ts";
+import { type Advice, type ErrorMessage, plainAdvice, spell } from "./advice.ts";
 
 export const membershipStatus = {
   invalid_change: 400,
@@ -123,23 +124,6 @@ export interface ErrorDetails {
   readonly facts?: Readonly<Record<string, unknown>>;
 }
 
-/** The words that differ between HTTP and a binding, whose callers write no URLs and no headers. */
-export interface Terms {
-  readonly idempotencyKey: string;
-  readonly isHttp: boolean;
-}
-
-export const bindingTerms: Terms = { idempotencyKey: "idempotencyKey", isHttp: false };
-
-export type ErrorMessage = string | ((terms: Terms) => string);
-
-export function spell(
-  message: ErrorMessage,
-  terms: Terms = { idempotencyKey: "Idempotency-Key", isHttp: true },
-): string {
-  return typeof message === "string" ? message : message(terms);
-}
-
 /** The error of a call of {@link ClusterClient}. Its message is safe to show to a client. */
 export class ApiError extends Error {
   /** Always `"ApiError"`. */
@@ -171,8 +155,8 @@ export class ApiError extends Error {
   }
 
   /** @internal */
-  messageIn(terms: Terms): string {
-    return spell(this.#message, terms);
+  messageIn(advice: Advice): string {
+    return spell(this.#message, advice);
   }
 }
 
@@ -205,7 +189,7 @@ export function inDoubt(error: ApiError): ApiError {
   const { code, headers, position, facts } = error;
   const details = { ambiguous: true, headers, facts, position };
   const doubt = "The request may have taken effect, fully or in part.";
-  return new ApiError(code, (terms) => `${error.messageIn(terms)} ${doubt}`, details);
+  return new ApiError(code, (advice) => `${error.messageIn(advice)} ${doubt}`, details);
 }
 
 /** The error for a request beyond the rate of its token. */
@@ -214,8 +198,13 @@ export function rateExceeded(limit: number, position?: Position): ApiError {
   return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, { facts, position });
 }
 
-export function errorJson({ code, message, ambiguous, facts }: ApiError): object {
-  return { code, message, ambiguous, ...facts };
+/** For `catch` at a door: rethrows an error with the door's advice for a write that may still take effect. */
+export function advising(retry: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ApiError)) throw error;
+    const message = error.messageIn({ ...plainAdvice, retry: () => retry });
+    throw message === error.message ? error : new ApiError(error.code, message, error);
+  };
 }
 
 /** Logs a bug in this code, and returns its public error. After one, the outcome of a write is unknown. */

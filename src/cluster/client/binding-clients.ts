@@ -2,7 +2,6 @@
 
 import type { Env } from "../../env.ts";
 import type { Target } from "../access/target.ts";
-import { ApiError } from "../base/errors.ts";
 import { ClusterClient } from "./cluster-client.ts";
 
 /** Groups of two bindings can have the same name, so each binding has a client with its own view of the groups. */
@@ -30,24 +29,4 @@ export function clientOf(target: Target): ClusterClient {
 /** Whether this isolate has called a group of this binding. */
 export function hasClient(namespace: DurableObjectNamespace): boolean {
   return clients.has(namespace);
-}
-
-/**
- * The messages of `ApiError`s give advice for users of the HTTP API. Returns a function that rethrows an error with
- * that `advice` replaced by `instead`, which suits the user of a stub.
- */
-export function reworded(advice: RegExp, instead: string): (error: unknown) => never {
-  return (error) => {
-    if (!(error instanceof ApiError)) throw error;
-    const message = error.message.replace(advice, instead);
-    throw message === error.message ? error : new ApiError(error.code, message, error);
-  };
-}
-
-/**
- * Like `reworded`, for the sentence in which `ClusterClient` recommends an `Idempotency-Key`. Only the HTTP API
- * has that header.
- */
-export function advising(instead: string): (error: unknown) => never {
-  return reworded(/[^.]*Idempotency-Key[^.]*\.$/, ` ${instead}`);
 }

@@ -16,9 +16,10 @@ import { StoreClient, type StoreOutcome } from "../store/store.ts";
 import { copyPage, type Tally, tallyOf } from "./copy-page.ts";
 import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
 import { refuseEarlierRights } from "./revert.ts";
+import type { ErrorMessage } from "../base/advice.ts";
 
 /** The outcome of one page. Its counts do not include companions. */
-type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: string };
+type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: ErrorMessage };
 
 /**
  * Errors in the copy of the companions that become warnings. The keys have their new names by then, and a repetition
@@ -86,7 +87,8 @@ async function carry(
     .then(({ items }) => (items.length === 0 ? null : copyPage(store, { ...companions, after }, null)))
     .catch(returning(...refusals));
   if (outcome instanceof ApiError) {
-    return { warning: `Results of once, limits and receipts may be missing under the new prefix. ${outcome.message}` };
+    const risk = "Results of once, limits and receipts may be missing under the new prefix.";
+    return { warning: (advice) => `${risk} ${outcome.messageIn(advice)}` };
   }
   const page = outcome === null ? { next: null } : { next: tallyOf(outcome.txn).next, position: outcome.position };
   return page.next === null ? { ...page, ...(await carry(store, later, null)) } : page;

@@ -18,6 +18,7 @@ import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/retry-policy.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
 import type { NodeAnswer } from "../routing/transport/node-call.ts";
 import { countdown, systemTarget, type Target, within } from "../access/target.ts";
+import { withRemedy } from "../base/advice.ts";
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
@@ -110,11 +111,7 @@ export class KnownGroups {
       const missing = `There is no group ${group}. \`${command}\` creates the missing partitions.`;
       throw new ApiError("group_not_found", (await countMismatch(cluster, system(), partition)) ?? missing);
     }
-    throw new ApiError("group_not_found", ({ isHttp }) => {
-      const call = isHttp ? `PUT /v1/groups/${group}` : `new RaftAdmin(connect()).putGroup("${group}")`;
-      const other = isHttp ? ` An object or a state machine has a name such as BINDING/${group}.` : "";
-      return `There is no group ${group}. ${call} creates it.${other}`;
-    });
+    throw new ApiError("group_not_found", withRemedy("group_not_found", `There is no group ${group}.`, group));
   }
 }
 

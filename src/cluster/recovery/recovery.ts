@@ -87,7 +87,10 @@ export async function recoverGroup(
   const steady = last.filter(({ id }) => !missed.has(id));
   if (!force && !isRecoveredAlone && hasWorkingMajority(statuses) && !hasWorkingMajority(steady)) {
     const cause = "A majority of this group is responding, but some calls to it fail.";
-    throw new ApiError("group_alive", `${cause} Wait for its regions, or use force=true to give it up.`);
+    throw new ApiError(
+      "group_alive",
+      ({ force: flag }) => `${cause} Wait for its regions, or use ${flag} to give it up.`,
+    );
   }
   if (survivor === undefined) {
     const own = unanswered.filter(({ member }) => member.id === node);
@@ -184,7 +187,10 @@ function checkStillMember(survivor: NodeStatus, statuses: readonly NodeStatus[])
   if (witness === undefined) return;
   const later = witness.members.map(({ id }) => id).join(", ");
   const cause = `According to ${witness.id}, the group has gone on without ${survivor.id}, on ${later}.`;
-  throw new ApiError("newer_survivor", `${cause} Recover one of these, or use force=true to give up their writes.`);
+  throw new ApiError(
+    "newer_survivor",
+    ({ force }) => `${cause} Recover one of these, or use ${force} to give up their writes.`,
+  );
 }
 
 function knowsRemoval({ id: witness, groupId, standing, members, log }: NodeStatus, survivor: NodeStatus): boolean {
@@ -197,18 +203,19 @@ function knowsRemoval({ id: witness, groupId, standing, members, log }: NodeStat
 
 function checkNewest(survivor: NodeStatus, statuses: readonly NodeStatus[]): void {
   if (isRebuilding(survivor)) {
-    const message = `The state of ${survivor.id} differs from the former majority's. Recover another node, or use force=true.`;
-    throw new ApiError("newer_survivor", message);
+    const cause = `The state of ${survivor.id} differs from the former majority's.`;
+    throw new ApiError("newer_survivor", ({ force }) => `${cause} Recover another node, or use ${force}.`);
   }
   const newer = statuses.filter((other) => other.isEmptied !== true && isNewer(other, survivor));
   if (newer.length === 0) return;
   const sound = newer.filter((other) => other.standing === "member" && !isRebuilding(other));
   const flaw = newer.some(isRebuilding) ? "Its state differs from the former majority's." : "It is not a member.";
-  const [named, advice] =
+  const cause = `${(sound.length > 0 ? sound : newer).map(({ id }) => id).join(", ")} has a newer log.`;
+  throw new ApiError("newer_survivor", ({ force }) =>
     sound.length > 0
-      ? [sound, "Recover that node, or use force=true."]
-      : [newer, `${flaw} Use force=true to give up the writes that only it has.`];
-  throw new ApiError("newer_survivor", `${named.map(({ id }) => id).join(", ")} has a newer log. ${advice}`);
+      ? `${cause} Recover that node, or use ${force}.`
+      : `${cause} ${flaw} Use ${force} to give up the writes that only it has.`,
+  );
 }
 
 function isRebuilding({ divergence }: NodeStatus): boolean {

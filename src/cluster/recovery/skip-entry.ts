@@ -21,6 +21,7 @@ import { ApiError } from "../base/errors.ts";
 import { noAnswer } from "../members/all-members.ts";
 import { idsOf, isMajority, reportGroup } from "../members/node-status.ts";
 import { type Target, within } from "../access/target.ts";
+import type { ErrorMessage } from "../base/advice.ts";
 
 /** An entry at which a node has failed. */
 export interface FailingEntry {
@@ -86,7 +87,10 @@ export async function skipEntry(
     const silent = members.map(({ id }) => id).filter((id) => !asked.willing.includes(id));
     if (onward && !force && silent.length > 0) {
       const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
-      throw new ApiError("node_unreachable", `${risk} Retry the request, or use force=true to give up such writes.`);
+      throw new ApiError(
+        "node_unreachable",
+        ({ force: flag }) => `${risk} Retry the request, or use ${flag} to give up such writes.`,
+      );
     }
   }
   const marked = await step("mark");
@@ -102,9 +106,8 @@ export async function skipEntry(
   throw new ApiError("node_unreachable", "Not all nodes have responded. Retry the request.", { ambiguous: true });
 }
 
-const noMajority =
-  "A majority of the voters is not responding. Retry the request. If they are gone for good, use force=true, and then " +
-  "recover the group.";
+const noMajority: ErrorMessage = ({ force }) =>
+  `A majority of the voters is not responding. Retry the request. If they are gone for good, use ${force}, and then recover the group.`;
 
 /** The nodes that have responded to a step. */
 interface Answers {

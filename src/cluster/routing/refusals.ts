@@ -9,6 +9,8 @@
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import { type ErrorCode, isMembershipRefusal, withPeriod } from "../base/errors.ts";
+import { overrideEnding, overrides } from "../../protocol/membership.ts";
+import type { ErrorMessage } from "../base/advice.ts";
 
 /** The reason for a failed attempt that may be retried. */
 export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted" | "overloaded";
@@ -21,10 +23,10 @@ export const failureMessages: Readonly<Record<Failure, string>> = {
   overloaded: "Too many large requests are in progress. Try again later.",
 };
 
-export const overloadError: FinalError = {
+export const overloadError = {
   code: "overloaded",
   message: "This group has more requests than it can answer in time. Try again later.",
-};
+} as const satisfies FinalError;
 
 export interface Handling {
   /** The error if no later attempt succeeds. */
@@ -46,7 +48,7 @@ export interface Handling {
 
 export interface FinalError {
   readonly code: ErrorCode;
-  readonly message: string;
+  readonly message: ErrorMessage;
   readonly facts?: Readonly<Record<string, unknown>>;
 }
 
@@ -111,8 +113,21 @@ function failedRead(reason: string): FinalError {
   return { code: failure, message: platform.sentence, facts: { platform: platform.limit } };
 }
 
+function isOverridable(code: string): code is keyof typeof overrides {
+  return Object.hasOwn(overrides, code);
+}
+
+/** A node does not know the caller's door, so the door's own sentence about `force` takes the place of the node's. */
+function overridable(code: keyof typeof overrides, reason: string): ErrorMessage {
+  const ending = overrideEnding(code);
+  if (!reason.endsWith(ending)) return withPeriod(reason);
+  const cause = reason.slice(0, -ending.length);
+  return ({ force, canForceChange }) => (canForceChange ? `${cause} ${overrides[code](force)}` : cause);
+}
+
 /** A newer node may refuse with a code that is unknown here. Such a call is retried. */
 export function handlingOf(code: RefusalCode): Handling {
+  if (isOverridable(code)) return { failure, final: (reason) => ({ code, message: overridable(code, reason) }) };
   if (isMembershipRefusal(code)) return passedOn(code);
   return (Object.hasOwn(handlings, code) ? handlings[code] : undefined) ?? { failure };
 }

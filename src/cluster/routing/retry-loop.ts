@@ -19,7 +19,7 @@ import {
 import type { RequestLine } from "../../protocol/monitor.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
-import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../base/errors.ts";
+import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";
 import { failingEntryError } from "./failing-entry.ts";
 import type { GroupView } from "./group-view.ts";
@@ -43,6 +43,7 @@ import {
 } from "./retry-policy.ts";
 import { callerOf } from "./transport/caller.ts";
 import type { NodeCall, Unserved } from "./transport/node-call.ts";
+import { type ErrorMessage, spell } from "../base/advice.ts";
 
 /** A call to the leader. */
 export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" | "omitsResults" | "bounds"> {
@@ -277,11 +278,11 @@ export class RetryLoop {
     if (code !== "future_index") return this.error(code, message);
     // No response can have contained this index. The client must not retry: it would do so for ever.
     const reached = position === undefined ? "" : `: it is at ${position.index}`;
-    const advice = "min_index and X-Raft-Bookmark must come from an earlier response of this group.";
-    return this.error(code, `This group has not reached index ${this.call.bounds?.minIndex}${reached}. ${advice}`);
+    const cause = `This group has not reached index ${this.call.bounds?.minIndex}${reached}.`;
+    return this.error(code, ({ minIndex }) => `${cause} ${minIndex} must come from an earlier response of this group.`);
   }
 
-  error(code: ErrorCode, message: string, details: ErrorDetails = {}): ApiError {
+  error(code: ErrorCode, message: ErrorMessage, details: ErrorDetails = {}): ApiError {
     const { ambiguous, position } = this.state;
     const known = { ...details, ambiguous, position };
     return failingEntryError(this.nodes, this.target, code, known) ?? leaderError(this.call, code, message, known);
@@ -325,16 +326,11 @@ export function isProposal(path: LeaderCall["path"]): boolean {
 export function leaderError(
   { path, repeatable }: Pick<LeaderCall, "path" | "repeatable">,
   code: ErrorCode,
-  message: string,
+  message: ErrorMessage,
   details: ErrorDetails & { readonly ambiguous: boolean },
 ): ApiError {
   const isChange = path === internalPath.members || path === internalPath.transfer;
-  const advice = ({ idempotencyKey: key }: Terms): string => {
-    if (isChange) return "Check with GET cluster/members of this group.";
-    return repeatable
-      ? `Retry with the same ${key} to get its result.`
-      : `Writes with an ${key} can be retried safely.`;
-  };
-  const advised = (terms: Terms): string => `${message} It may still take effect. ${advice(terms)}`;
+  const advised: ErrorMessage = (advice) =>
+    `${spell(message, advice)} It may still take effect. ${isChange ? advice.checkMembers : advice.retry(repeatable)}`;
   return new ApiError(code, details.ambiguous ? advised : message, details);
 }

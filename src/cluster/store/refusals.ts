@@ -11,7 +11,8 @@ import {
   maxTxnDepth,
 } from "../../kv/limits.ts";
 import type { StoreRefusal } from "../../kv/model.ts";
-import { ApiError, type ErrorDetails, type ErrorMessage } from "../base/errors.ts";
+import { ApiError, type ErrorDetails } from "../base/errors.ts";
+import type { ErrorMessage } from "../base/advice.ts";
 
 /** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */
 const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expired", "result_forgotten"]);
@@ -62,12 +63,11 @@ const messages = {
   number_overflow: "The sum does not fit into a 64-bit integer.",
   number_below_min: "The sum would be less than min.",
   number_above_max: "The sum would be greater than max.",
-  idempotency_key_reused: (terms) =>
-    `Another request has used this ${terms.idempotencyKey}. Choose a new key for each request.`,
+  idempotency_key_reused: ({ key }) => `Another request has used this ${key}. Choose a new key for each request.`,
   session_expired: "The session has expired or never existed. An earlier attempt may have taken effect.",
   too_many_sessions: `The store has reached its limit of ${maxSessions} sessions. Reuse sessions, or open them with a shorter ttl.`,
-  result_forgotten: (terms) =>
-    `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored, or a restore has undone it: read the current state.`,
-  too_many_keys: (terms) =>
-    `Too many writes with an ${terms.idempotencyKey} within two minutes, or too many unfinished deletions. Try again later.`,
+  result_forgotten: ({ key }) =>
+    `An earlier attempt with this ${key} took effect. Its result is no longer stored, or a restore has undone it: read the current state.`,
+  too_many_keys: ({ key }) =>
+    `Too many writes with an ${key} within two minutes, or too many unfinished deletions. Try again later.`,
 } as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, ErrorMessage>;

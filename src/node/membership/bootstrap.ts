@@ -17,6 +17,7 @@ import {
   type FoundRequest,
   type JoinRequest,
   type MembershipStatus,
+  overrideEnding,
 } from "../../protocol/membership.ts";
 import { simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -103,7 +104,7 @@ export function decideJoin(node: ExistingNode, { groupId, appliedIndex, force }:
 /** Explains why an object does not become a new node, and how to proceed. */
 export function joinRefusal(decision: Exclude<JoinDecision, "keep" | "replace">, node: string): string {
   const reasons = {
-    "other group": "has data of another group with this name. force=true deletes that data.",
+    "other group": `has data of another group with this name.${overrideEnding("node_in_use")}`,
     "knows more": "may still be needed as a member, and has applied at least as many entries as the leader. Try again.",
     "later group": "belongs to a later recovery of this group, which does not include the leader.",
   };

@@ -1,7 +1,13 @@
 /** Plans a requested membership change, and refuses invalid or risky ones. */
 
 import { isIdentifier } from "../../env.ts";
-import { type ChangeRequest, maxLearners, maxVoters, type RequestedChange } from "../../protocol/membership.ts";
+import {
+  type ChangeRequest,
+  maxLearners,
+  maxVoters,
+  overrideEnding,
+  type RequestedChange,
+} from "../../protocol/membership.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint, isMember } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
@@ -86,8 +92,7 @@ function changeError(change: RequestedChange, force: boolean, view: GroupView): 
   if (action === "promote" && votes) return refusal("role_unchanged", `${id} is already a voter.`);
   if (action === "demote" && !votes) return refusal("role_unchanged", `${id} is already a learner.`);
   if (action !== "promote" || force || view.caughtUp(id)) return undefined;
-  const advice = "Wait, or use force=true if commits may wait for it.";
-  return refusal("not_caught_up", `${id} is too far behind in the log. ${advice}`);
+  return refusal("not_caught_up", `${id} is too far behind in the log.${overrideEnding("not_caught_up")}`);
 }
 
 function memberChangeOf(change: RequestedChange): MemberChange {
@@ -116,7 +121,7 @@ function availabilityError(
     return refusal(
       "two_voters",
       "Two voters tolerate no failure: the group stops when either one fails, so a single voter is safer. " +
-        "To replace a node, add and remove in one change. force=true makes the change anyway.",
+        `To replace a node, add and remove in one change.${overrideEnding("two_voters")}`,
     );
   }
   const answers = (id: NodeId): boolean =>
@@ -125,8 +130,8 @@ function availabilityError(
   const silent = after.voters.filter((id) => !answers(id));
   if (after.voters.length - silent.length >= needed) return undefined;
   const need = `The group would need ${needed} of the voters ${after.voters.join(", ")}`;
-  const advice = "force=true makes the change anyway, but the group may become unavailable.";
-  return refusal("quorum_at_risk", `${need}, and the leader has no contact with ${silent.join(", ")}. ${advice}`);
+  const cause = `${need}, and the leader has no contact with ${silent.join(", ")}.`;
+  return refusal("quorum_at_risk", cause + overrideEnding("quorum_at_risk"));
 }
 
 /** Whether the group gets two voters, now or when its promotable learners are promoted. */

@@ -84,7 +84,7 @@ export async function deleteGroup(
     // The store already knows the idempotency key. If two attempts of this request ran at the same time, the other one
     // has deleted this group. If the group is not deleted, the key was used for an earlier group of this name.
     if (isDecided === undefined && (await directory.find(target.group)).deleted === null) {
-      throw new ApiError("idempotency_key_reused", "This Idempotency-Key was used to delete an earlier group.");
+      throw new ApiError("idempotency_key_reused", ({ key }) => `This ${key} was used to delete an earlier group.`);
     }
   }
 }
