@@ -1,4 +1,4 @@
-/** The hooks that only this package's own state machines define. The package does not export them. */
+/** The hooks that only this package's own state machines define, and that it does not export. */
 
 import type { StateMachine } from "../../state-machine.ts";
 

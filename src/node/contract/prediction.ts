@@ -1,6 +1,6 @@
 /** Results that are known before `apply`. */
 
-import type { CommittedCommand } from "../../state-machine.ts";
+import type { CommittedCommand } from "./command.ts";
 
 /** For responding to a command without waiting for the leader's disk. */
 export interface PredictionHooks {

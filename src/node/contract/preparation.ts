@@ -1,6 +1,6 @@
 /** What the leader makes of a command before it enters the log. */
 
-import type { CommittedCommand } from "../../state-machine.ts";
+import type { CommittedCommand } from "./command.ts";
 
 /** For commands whose effect the leader computes alone. */
 export interface PreparationHooks {

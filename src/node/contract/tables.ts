@@ -1,7 +1,7 @@
 /** The tables of a state machine. */
 
 import type { DigestPart } from "../../sql/digest-tables.ts";
-import type { CommittedCommand } from "../../state-machine.ts";
+import type { CommittedCommand } from "./command.ts";
 
 /**
  * For choosing what the nodes compare. With or without these hooks, tables and their snapshots have these limits:
