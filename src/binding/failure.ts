@@ -2,6 +2,7 @@
 
 import { ApiError, type ErrorCode, internalError } from "../cluster/base/errors.ts";
 import { SentWrites } from "../cluster/client/sent-writes.ts";
+import { showsEffect } from "../cluster/base/answers.ts";
 import { keyAdvice } from "../api/advice.ts";
 import { type Advice, plainAdvice } from "../cluster/base/advice.ts";
 
@@ -50,7 +51,7 @@ export async function withPublicErrors<Value>(
   work: (writes: SentWrites) => Promise<Value>,
   toError: (error: ApiError) => Error = raftErrorOf,
 ): Promise<Value> {
-  const writes = new SentWrites();
+  const writes = new SentWrites(showsEffect);
   try {
     return await work(writes);
   } catch (error) {

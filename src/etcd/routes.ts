@@ -18,7 +18,9 @@ import { memoryOf } from "../api/body/request-memory.ts";
 import { mountPointOf } from "../api/mount-point.ts";
 import { jsonBody, respond, uncached } from "../api/respond.ts";
 import { StoreClient } from "../cluster/store/store.ts";
-import { defaultGroup, storeTarget, type Target } from "../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../cluster/access/target.ts";
+import { storeTarget } from "../cluster/store/store-target.ts";
+import { guarded } from "../cluster/access/permit.ts";
 import { identify, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
 import type { Call } from "./call.ts";
 import { statusOf, StatusError } from "./status.ts";
@@ -136,7 +138,7 @@ function callOf(
 ): Call {
   if (caller !== null) setCaller(c.req.raw, c.env, caller.access);
   const named = storeTarget(c.env, group, undefined, keepAlive, caller?.access, writesOf(c.req.raw));
-  const target = caller === null ? { ...named, access: noAccess } : { ...named, memory: memoryOf(c.req.raw) };
+  const target = caller === null ? { ...named, access: guarded(noAccess) } : { ...named, memory: memoryOf(c.req.raw) };
   const store = new StoreClient(cluster, target);
   return {
     cluster,

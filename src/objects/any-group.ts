@@ -101,7 +101,7 @@ export async function addressBoundGroup(
   const [binding, own] = splitName(name);
   const nodeEnv = groupEnvironment(await replicatedNamespace(env, binding), env);
   const group = isHashedName(own) ? own : await groupOf(own);
-  const target = groupTarget(nodeEnv, group, timeoutMs, keepAlive, undefined, writes);
+  const target = groupTarget(nodeEnv, group, timeoutMs, keepAlive, writes);
   return { name, kind: null, cluster: clientOf(target), target };
 }
 

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
-import { systemTarget } from "../../src/cluster/access/target.ts";
+import { systemTarget } from "../../src/cluster/store/store-target.ts";
 import { type Env, systemGroup } from "../../src/env.ts";
 import { monitorObject } from "../../src/protocol/monitor.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";

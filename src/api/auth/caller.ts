@@ -11,6 +11,7 @@ import { authorOf, logAccess } from "../../cluster/base/log.ts";
 import { refuseRequestInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { SentWrites } from "../../cluster/client/sent-writes.ts";
+import { showsEffect } from "../../cluster/base/answers.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { memoryOf } from "../body/request-memory.ts";
 
@@ -72,7 +73,7 @@ const writes = new WeakMap<Request, SentWrites>();
 
 /** The writes that were sent for a request. */
 export function writesOf(request: Request): SentWrites {
-  const sent = writes.get(request) ?? new SentWrites();
+  const sent = writes.get(request) ?? new SentWrites(showsEffect);
   writes.set(request, sent);
   return sent;
 }

@@ -22,20 +22,21 @@ import {
   type RouteCall,
   timeoutMsOf,
 } from "../group-request.ts";
-import { authorized, hasGroup, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
+import { type Access, authorized, hasGroup, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError, groupDeleted, returning } from "../../cluster/base/errors.ts";
 import { createGroup, outwaitFormerAccess } from "../../cluster/system/groups/creation.ts";
 import { placeGroup, refuseMoves } from "../../cluster/members/placement.ts";
 import { closeDeletion, deleteGroup } from "../../cluster/system/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
-import { refuseOtherCount } from "../../cluster/members/known-groups.ts";
+import { refuseOtherCount } from "../../cluster/system/groups/known-groups.ts";
 import { hasWrites } from "../../cluster/system/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
 import { withReportMemory, maxReportMs } from "../../cluster/members/all-members.ts";
 import { readMemberStatus, reportGroup } from "../../cluster/members/node-status.ts";
-import { countdown, defaultGroup, groupTarget, systemTarget, type Target } from "../../cluster/access/target.ts";
+import { countdown, defaultGroup, groupTarget, type Target } from "../../cluster/access/target.ts";
+import { systemTarget } from "../../cluster/store/store-target.ts";
 import type { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/system/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
@@ -145,9 +146,11 @@ async function putGroup(
   const { nodes, changeSettings } = await readGroup(request);
   // A new group begins on the deployment's default nodes, so the request must not give one of those another region.
   refuseMoves(target.members, nodes);
-  if (parameters.firmFlag("partitioned")) await refuseOtherCount(cluster, target);
+  if (parameters.firmFlag("partitioned")) {
+    await refuseOtherCount(cluster, systemTarget(target.env, target.timeoutMs, target.keepAlive), target.group);
+  }
   // The upload of the body may have taken long, so the caller's rights are checked again.
-  await authorized(target, async (access) => administered({ ...target, access }));
+  await authorized(target, async (access) => administered({ access }));
   // Tokens may still name the deleted group, if its deletion was interrupted or was made by 0.2.0.
   const removal = again ? await removeFromTokens(cluster, tokens, target) : null;
   if (again) await authorized(target, () => Promise.resolve());
@@ -212,7 +215,7 @@ function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target
 }
 
 /** Throws for a caller that does not administer the whole group. */
-function administered({ access }: Target): void {
+function administered({ access }: { readonly access?: Access | undefined }): void {
   requireRole(access, "admin", "administer groups");
   permitWhole(access);
 }

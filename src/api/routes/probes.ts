@@ -10,7 +10,8 @@ import { isFromFirstAdmin } from "../auth/auth.ts";
 import { headersWith, jsonResponse } from "../respond.ts";
 import { read } from "../read.ts";
 import { hasMajority, requireSystemGroup } from "../../cluster/health/system-health.ts";
-import { defaultGroup, systemTarget, type Target } from "../../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { systemTarget } from "../../cluster/store/store-target.ts";
 import { plainResource } from "./resource.ts";
 
 export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];

@@ -9,7 +9,8 @@
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { callerTarget, systemTargetFor } from "../../cluster/store/store-target.ts";
 import { disconnectToken } from "../../cluster/system/tokens/disconnection.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/access/secret.ts";
 import type { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
@@ -166,7 +167,7 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
     requireWholeDeployment(access);
     const parameters = new Parameters(c.req.raw, known);
     const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
-    const target = groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes);
+    const target = callerTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes);
     const system = administeredSystem({ ...target, memory: enterRequest(c.req.raw, target.timeoutMs) });
     const disconnects = parameters.firmFlag("disconnect");
     const disconnect = async (groups: readonly string[]): Promise<object> =>

@@ -19,7 +19,8 @@ import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/dire
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "./outcomes.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { type Ask, foundIn } from "../../cluster/base/answers.ts";
-import { deploymentTarget, storeTarget, type Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
+import { deploymentTarget, storeTarget } from "../../cluster/store/store-target.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";

@@ -16,7 +16,7 @@ import { parseMomentMs } from "../../api/parse.ts";
 import { jsonResponse } from "../../api/respond.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
-import { storeTarget } from "../../cluster/access/target.ts";
+import { storeTarget } from "../../cluster/store/store-target.ts";
 import { systemGroup } from "../../env.ts";
 import { forRestore } from "../restore/closure.ts";
 import { maxImportKeyLength } from "../import/import.ts";

@@ -25,6 +25,7 @@ import { logAccess } from "../base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
 import { isTokenId } from "./secret.ts";
 import { type ErrorMessage, spell, withRemedy } from "../base/advice.ts";
+import type { CallRate } from "./target.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
 export const roles = ["reader", "writer", "admin"] as const;
@@ -114,7 +115,7 @@ export function callerHeaders(access: Access | undefined): Readonly<Record<strin
 }
 
 /** The caller's current rights in a group. Throws an `ApiError` if it has none. */
-async function presentAccess(access: Access, group: string): Promise<Access> {
+export async function presentAccess(access: Access, group: string): Promise<Access> {
   const present = (await access.renew?.()) ?? access;
   const hasExpired = present.expiresAtMs !== null && present.expiresAtMs <= Date.now();
   if (hasExpired) throw new ApiError("unauthorized", "This token has expired.");
@@ -246,22 +247,22 @@ const countedPaths: ReadonlySet<string> = new Set([
  * Passes a token's limit of requests a second to the node that enforces it. A request may take several calls. Only one
  * of them carries the rate, so that the request counts once.
  */
-export class RequestRate {
-  private readonly rate: string;
+export class RequestRate implements CallRate {
+  readonly requestsPerSecond: number;
+  private readonly rate: string | undefined;
   private isCounted = false;
 
-  constructor(rate: string) {
-    this.rate = rate;
+  constructor(access: Access) {
+    this.requestsPerSecond = access.quotas.requestsPerSecond;
+    this.rate = rateOf(access);
   }
 
-  /** Returns the rate if a call of this path carries it. */
   take(path: string): string | undefined {
     if (this.isCounted || !countedPaths.has(path)) return undefined;
     this.isCounted = true;
     return this.rate;
   }
 
-  /** The node has refused the call, so it did not count. The next one carries the rate. */
   giveBack(): void {
     this.isCounted = false;
   }

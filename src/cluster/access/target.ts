@@ -2,30 +2,16 @@
  * The target of a request: a group, its configured nodes and a timeout.
  *
  * The methods of `ClusterClient` take a `Target` to name the group that they call. Beside the group, it carries what
- * belongs to one request, such as the caller's rights and the writes that it has sent. Routes and bindings build one
- * with the functions here, which also validate the group's name and the Worker's settings. The system group is the
- * group in which the deployment stores its own data, such as tokens and the directory of groups.
+ * belongs to one request, such as the caller's rights and the writes that it has sent.
  */
 
-import { type AccessSettings, readAccessSettings } from "./access-settings.ts";
-import {
-  type Env,
-  isIdentifier,
-  readLogLimits,
-  readMembers,
-  readRepair,
-  readStoreLimit,
-  systemGroup,
-} from "../../env.ts";
-import { readHistoryLimit } from "../../kv/retention.ts";
-import { readTiming } from "../../settings/timing.ts";
+import { type Env, isIdentifier, readMembers } from "../../env.ts";
 import { ownText } from "../../support/own-text.ts";
 import type { LibraryMachine, MemberSpecification } from "../../protocol/calls.ts";
-import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access.ts";
 import { ApiError } from "../base/errors.ts";
 import type { AnswerHolder } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
-import type { KeepAlive } from "../routing/transport/node-call.ts";
+import type { KeepAlive, NodeAnswer } from "../routing/transport/node-call.ts";
 import type { SentWrites } from "../client/sent-writes.ts";
 
 /** The group that a call of {@link ClusterClient} reaches, and how long the call may take. */
@@ -57,14 +43,14 @@ export interface Target {
    */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. @internal */
-  readonly access?: Access | undefined;
+  readonly access?: Rights | undefined;
   /**
-   * For a call of the system group that is made on a caller's behalf: throws if that caller has lost the right to it.
+   * For a call of another group that is made on a caller's behalf: throws if that caller has lost the right to it.
    * @internal
    */
   readonly authorize?: (() => Promise<void>) | undefined;
   /** The limit on the caller's request rate. Without it, the caller may send any number of requests. @internal */
-  readonly rate?: RequestRate | undefined;
+  readonly rate?: CallRate | undefined;
   /**
    * The writes that the client's request has sent so far. Without it, an error says only whether its own call may have
    * taken effect. @internal
@@ -75,13 +61,8 @@ export interface Target {
    * arrives. @internal
    */
   readonly memory?: AnswerHolder | undefined;
-  /** Whether the directory must have the group. Missing: the first call creates it. @internal */
-  readonly mustExist?: boolean;
-  /**
-   * The error of a read of the directory that has just failed. A backup then does not wait for the directory again.
-   * @internal
-   */
-  readonly directoryError?: ApiError | undefined;
+  /** What the application on top adds to the calls of its groups. @internal */
+  readonly application?: Application | undefined;
   /**
    * Whether the deployment's monitor may keep a report on the group's health. A failed request then marks that report
    * as outdated. @internal
@@ -91,17 +72,95 @@ export interface Target {
   readonly machine?: LibraryMachine | undefined;
 }
 
+/**
+ * The rights of a limited caller. Commands and queries are bytes to the library, so only the application can check them.
+ * The rights carry that guard, so a target can't have the one without the other. The application adds its own fields.
+ */
+export interface Rights {
+  /** The first epoch that the caller may read, by the name of the group. */
+  readonly epochs?: ReadonlyMap<string, number>;
+  /**
+   * Runs `work` with the caller's present rights. Throws an `ApiError` if it may no longer use the group.
+   *
+   * @param isOpening whether the call opens a connection, which stays open long after the check
+   */
+  guard<Value>(
+    this: Rights,
+    target: Target,
+    work: (permit: Permit) => Promise<Value>,
+    isOpening?: boolean,
+  ): Promise<Value>;
+}
+
+/** The checks of one call of a limited caller. Each throws an `ApiError` if the caller lacks the right. */
+export interface Permit {
+  administer(): void;
+  /** For what concerns all callers of the group, such as its metrics. */
+  seeAll(): void;
+  /** Returns the target's `checkAgain`. */
+  laterCheck(): () => Promise<void>;
+  /** Calls `send` if the caller may read this, and checks again before it returns the result. */
+  read(cluster: Reader, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer>;
+  /** Sends the permitted commands. Returns a result or an error for each command. */
+  write(cluster: Reader, write: Write, send: (target: Target, write: Write) => Answers): Answers;
+  watch(request: Uint8Array): void;
+  /** The headers by which a node later finds the caller's connections. */
+  headers(): Readonly<Record<string, string>>;
+  /** When a watch on a WebSocket ends, in milliseconds since 1970. */
+  watchEndsAtMs(): number;
+  /** The text that opens a stream of commands, from which the leader learns what to check. */
+  commandStream(name: string): string;
+}
+
+export type Answers = Promise<readonly (NodeAnswer | ApiError)[]>;
+
+export interface Write {
+  readonly commands: readonly Uint8Array[];
+  /**
+   * How the commands are sent. `alone` is a single command. The others are batches: `batch` has independent commands,
+   * `lines` must keep their order in a retry, and `messages` keep their order and return no results.
+   */
+  readonly travel: "alone" | "batch" | "lines" | "messages";
+  readonly repeatable: boolean;
+  /** A digest of the write's idempotency key (`nameOfWrite`), which all requests with that key share. */
+  readonly name?: string | undefined;
+}
+
+/** The reads that an application's checks need. */
+export interface Reader {
+  query(target: Target, query: Uint8Array): Promise<NodeAnswer>;
+  queryQuorum(target: Target, query: Uint8Array): Promise<NodeAnswer>;
+  members(target: Target): readonly MemberSpecification[];
+  queryNodes(
+    target: Target,
+    query: { query: Uint8Array; members: MemberSpecification[]; consistency: "stale"; once: true },
+  ): Promise<NodeAnswer>;
+}
+
+export interface Application {
+  /** Whether an overloaded leader still takes the request. */
+  isUrgent(request: Uint8Array, kind: "command" | "query"): boolean;
+  /** Returns a check that must pass before a node of the group is called, or undefined if the target needs none. */
+  admit(target: Target, cluster: Reader): Promise<void> | undefined;
+}
+
+export interface CallRate {
+  readonly requestsPerSecond: number;
+  /** Returns the value of `internalHeader.rate` if a call of this path carries it. */
+  take(path: string): string | undefined;
+  /** The node has refused the call, so it did not count. The next one carries the rate. */
+  giveBack(): void;
+}
+
 export const defaultGroup = "default";
 export const defaultTimeoutMs = 10_000;
-const ofStore = { machine: "store", isMonitored: true } as const;
 
-/** Throws an `ApiError` if the group's name or the configured nodes are invalid, or the caller may not use the group. */
+/** Throws an `ApiError` if the group's name or the configured nodes are invalid. */
 export function groupTarget(
   env: Env,
   group: string,
   timeoutMs = defaultTimeoutMs,
   keepAlive?: KeepAlive,
-  access?: Access,
   writes?: SentWrites,
 ): Target {
   if (!isIdentifier(group)) {
@@ -110,30 +169,8 @@ export function groupTarget(
       'A group name must have 1 to 64 letters, digits, "_", "." or "-", and start with a letter or digit.',
     );
   }
-  if (access !== undefined) requireGroup(access, group);
-  const rate = access && rateOf(access);
-  const counted = rate === undefined ? undefined : new RequestRate(rate);
-  return { env, group: ownText(group), members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
+  return { env, group: ownText(group), members: membersOf(env), timeoutMs, keepAlive, writes };
 }
-
-/**
- * Like `groupTarget`, for a group of the key-value store that a client has named. A caller with all rights may name the
- * system group. The deployment's settings decide whether the first call creates a group.
- */
-export function storeTarget(
-  ...[env, group, timeoutMs, keepAlive, access, writes]: Parameters<typeof groupTarget>
-): Target {
-  if (group === systemGroup) {
-    if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
-    return systemTarget(env, timeoutMs, keepAlive, writes);
-  }
-  if (/%2f|\//i.test(group)) throw new ApiError("invalid_group", notOfStore);
-  const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), ...ofStore };
-  return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
-}
-
-const notOfStore =
-  "This request needs a group of the key-value store, but a name with a slash is that of an object or a state machine.";
 
 /** The name by which an operator selects the group of an object or a state machine, such as `BOOK/acme`. */
 export function nameOf({ env, group }: Pick<Target, "env" | "group">): string {
@@ -141,58 +178,15 @@ export function nameOf({ env, group }: Pick<Target, "env" | "group">): string {
   return binding === undefined ? group : `${binding}/${group}`;
 }
 
-/** An isolate receives the same environment with each request. */
-const knownSettings = new WeakMap<Env, AccessSettings>();
-
-/** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
-export function accessSettingsOf(env: Env): AccessSettings {
-  return readOnce(knownSettings, env, () => {
-    // Only nodes use these settings, but routes that need no leader should report an invalid one too.
-    for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
-    // A Worker whose nodes are in another one needs no table for its profile. Nodes report an unknown one themselves.
-    if (Object.keys(env.RAFT_TIMINGS ?? {}).length > 0) readTiming(env);
-    return readAccessSettings(env);
-  });
-}
-
-/** The group with the deployment's own data, for the deployment's own work. A caller's work needs `systemTargetFor`. */
-export function systemTarget(
-  env: Env,
-  timeoutMs = defaultTimeoutMs,
-  keepAlive?: KeepAlive,
-  writes?: SentWrites,
-): Target {
-  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes, ...ofStore };
-}
-
-/** Any group of the store, for the deployment's own work. */
-export function deploymentTarget(env: Env, group: string, timeoutMs?: number): Target {
-  if (group === systemGroup) return systemTarget(env, timeoutMs);
-  return { ...groupTarget(env, group, timeoutMs), machine: "store" };
-}
-
-/**
- * The system group for the work of a caller, which has no right to that group itself. A request can outlast its token, so each
- * call is authorized again.
- *
- * @param permit throws unless the caller's present rights allow the work
- */
-export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
-  const { env, timeoutMs, keepAlive, writes, memory } = caller;
-  const authorize = (): Promise<void> => authorized(caller, async (access) => permit(access));
-  const ofRestore = caller.machine === "restore" && { machine: caller.machine };
-  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize, memory, ...ofRestore };
-}
-
 /** The parsed configuration. An isolate receives the same object with each request. */
 const knownMembers = new WeakMap<object, readonly MemberSpecification[]>();
 
-function membersOf(env: Env): readonly MemberSpecification[] {
+export function membersOf(env: Env): readonly MemberSpecification[] {
   return readOnce(knownMembers, env.RAFT_MEMBERS ?? env, () => readMembers(env));
 }
 
 /** @param read throws unless `source` is a valid object */
-function readOnce<Value>(known: WeakMap<object, Value>, source: object, read: () => Value): Value {
+export function readOnce<Value>(known: WeakMap<object, Value>, source: object, read: () => Value): Value {
   try {
     if (!known.has(source)) known.set(source, read());
     return known.get(source) as Value;

@@ -1,7 +1,9 @@
-/** Decodes the results of queries. */
+/** Decodes the results of the store's queries and commands. */
 
 import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { decodeAnswer } from "../../kv/query-codec.ts";
+import { hasWritten } from "../../kv/operations.ts";
+import { decodeResult } from "../../kv/result-codec.ts";
 import { notUnderstood } from "./errors.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
 import { storeRefusal } from "../store/refusals.ts";
@@ -25,4 +27,13 @@ export function foundIn<Status extends AnswerKind>(
   if (answer?.status === "refused") throw storeRefusal(answer.refusal, { position }, answer.revision);
   if (answer?.status !== status) throw notUnderstood({ position });
   return { ...(answer as Extract<QueryAnswer, { readonly status: Status }>), position };
+}
+
+/** Whether a command has changed the store. True also for a result that this version cannot read. */
+export function showsEffect(bytes: Uint8Array): boolean {
+  const result = decodeResult(bytes);
+  if (result?.status === "txn") return hasWritten(result.txn);
+  if (result?.status === "limit") return result.isCounted;
+  if (result?.status === "keptAlive") return result.ttlsMs.some((ttlMs) => ttlMs !== null);
+  return result?.status !== "refused";
 }

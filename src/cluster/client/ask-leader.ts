@@ -1,6 +1,5 @@
 /** Sends a call to the leader, or refuses it at once if the leader has just reported that it is overloaded. */
 
-import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import type { Target } from "../access/target.ts";
 import { type LeaderAttempt, runAtLeader } from "../routing/leader-search.ts";
@@ -17,15 +16,15 @@ export function askLeader(
   attempt?: LeaderAttempt,
 ): Promise<NodeAnswer> {
   const loop = new RetryLoop(nodes, target, call);
-  if (!loop.view.isOverloaded(call.path) || !isOrdinary(call)) return runAtLeader(loop, attempt);
+  if (!loop.view.isOverloaded(call.path) || !isOrdinary(call, target)) return runAtLeader(loop, attempt);
   const error = loop.error(overloadError.code, overloadError.message);
   loop.end(error);
   return Promise.reject(error);
 }
 
 /** Whether an overloaded leader refuses the call. */
-function isOrdinary({ path, body }: LeaderCall): boolean {
-  if (path === internalPath.query) return body === null || !isUrgentQuery(body);
-  if (path === internalPath.propose) return body === null || !isUrgentCommand(body);
+function isOrdinary({ path, body }: LeaderCall, { application }: Target): boolean {
+  if (path === internalPath.query) return body === null || application?.isUrgent(body, "query") !== true;
+  if (path === internalPath.propose) return body === null || application?.isUrgent(body, "command") !== true;
   return path === internalPath.proposeAll;
 }

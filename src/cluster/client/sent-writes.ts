@@ -7,8 +7,6 @@
  */
 
 import { unlessMalformed } from "../../bytes/records.ts";
-import { hasWritten } from "../../kv/operations.ts";
-import { decodeResult } from "../../kv/result-codec.ts";
 import { decodeOutcomes } from "../../protocol/batch.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
@@ -17,6 +15,8 @@ import { type ApiError, inDoubt } from "../base/errors.ts";
 import { type CallResult, type NodeCall, retriedPaths } from "../routing/transport/node-call.ts";
 
 type Path = NodeCall["path"];
+/** Whether the result of a command leaves it possible that the command has changed the state. */
+type ShowsEffect = (result: Uint8Array) => boolean;
 
 /** A call to any other path counts as a write, so a new kind of call errs on the safe side. */
 const readingPaths: ReadonlySet<Path> = new Set([
@@ -41,10 +41,15 @@ export class SentWrites {
    * or deleted and created again. Later writes of the request must not reach such a successor.
    */
   readonly generations = new Map<string, number>();
+  private readonly showsEffect: ShowsEffect;
   private underWay = 0;
   private hadEffect = false;
   /** Most requests have one write and succeed, so the last result is decoded only on demand. */
   private last: { readonly path: Path; readonly result: CallResult } | null = null;
+
+  constructor(showsEffect: ShowsEffect) {
+    this.showsEffect = showsEffect;
+  }
 
   get mayHaveEffect(): boolean {
     this.readLast();
@@ -82,12 +87,12 @@ export class SentWrites {
   }
 
   private readLast(): void {
-    if (this.last !== null) this.hadEffect ||= mayHaveEffect(this.last.path, this.last.result);
+    if (this.last !== null) this.hadEffect ||= mayHaveEffect(this.last.path, this.last.result, this.showsEffect);
     this.last = null;
   }
 }
 
-function mayHaveEffect(path: Path, result: CallResult): boolean {
+function mayHaveEffect(path: Path, result: CallResult, showsEffect: ShowsEffect): boolean {
   if (result.kind === "unreachable") return true;
   if (result.kind === "overloaded") return retriedPaths.has(path);
   if (result.kind === "refusal") return result.refusal.ambiguous;
@@ -95,13 +100,4 @@ function mayHaveEffect(path: Path, result: CallResult): boolean {
   if (path !== internalPath.proposeAll) return true;
   const outcomes = unlessMalformed(() => decodeOutcomes(result.body));
   return outcomes?.some((outcome) => (outcome.done ? showsEffect(outcome.result) : outcome.ambiguous)) ?? true;
-}
-
-/** True also for a result that this version cannot read. */
-function showsEffect(bytes: Uint8Array): boolean {
-  const result = decodeResult(bytes);
-  if (result?.status === "txn") return hasWritten(result.txn);
-  if (result?.status === "limit") return result.isCounted;
-  if (result?.status === "keptAlive") return result.ttlsMs.some((ttlMs) => ttlMs !== null);
-  return result?.status !== "refused";
 }

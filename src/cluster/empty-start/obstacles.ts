@@ -10,9 +10,10 @@
  */
 
 import { parsePartition, partitionMark } from "../../client/base/partition-name.ts";
-import { defaultGroup, deploymentTarget } from "../access/target.ts";
+import { defaultGroup } from "../access/target.ts";
+import { deploymentTarget } from "../store/store-target.ts";
 import { ClusterClient } from "../client/cluster-client.ts";
-import { directoryKey } from "../members/known-groups.ts";
+import { directoryKey } from "../system/groups/known-groups.ts";
 import { GroupDirectory } from "../system/groups/directory.ts";
 import { readAccessSettings } from "../access/access-settings.ts";
 import { type Env, systemGroup } from "../../env.ts";

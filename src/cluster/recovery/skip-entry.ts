@@ -15,7 +15,6 @@ import {
   type SkipRequest,
 } from "../../protocol/calls.ts";
 import { parseJson } from "../../bytes/json.ts";
-import { authorized, requireRole } from "../access/access.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";
 import { noAnswer } from "../members/all-members.ts";
@@ -68,7 +67,7 @@ export async function skipEntry(
   entry: number,
   { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
 ): Promise<SkippedEntry> {
-  await authorized(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
+  await target.access?.guard(target, async (permit) => permit.administer());
   const [{ members }, statuses] = await membersOf(cluster, target);
   const voters = idsOf(members, "voter");
   const skipped = statuses

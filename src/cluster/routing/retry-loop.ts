@@ -273,7 +273,7 @@ export class RetryLoop {
     if (facts !== undefined) return leaderError(this.call, code, message, { ambiguous: false, position, facts });
     if (code === "quota_exceeded") {
       target.rate?.giveBack();
-      return target.access ? rateExceeded(target.access.quotas.requestsPerSecond, position) : this.exhausted();
+      return target.rate ? rateExceeded(target.rate.requestsPerSecond, position) : this.exhausted();
     }
     if (code !== "future_index") return this.error(code, message);
     // No response can have contained this index. The client must not retry: it would do so for ever.

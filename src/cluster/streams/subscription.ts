@@ -10,8 +10,6 @@
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import type { Slot } from "../../support/slots.ts";
 import { Backoff } from "../../support/time.ts";
-import { authorized } from "../access/access.ts";
-import { permitWatch } from "../access/guard.ts";
 import { ApiError } from "../base/errors.ts";
 import type { Opened, Position } from "../routing/transport/node-call.ts";
 import type { Target } from "../access/target.ts";
@@ -174,7 +172,7 @@ export class AuthorizedStream extends ResumingStream {
 
   constructor(first: Opened<NodeStream>, options: SubscribeOptions, reopen: OpenStream, target: Target) {
     super(first, options, reopen);
-    this.authorize = () => authorized(target, async (access) => permitWatch(access, options.request));
+    this.authorize = async () => await target.access?.guard(target, async (permit) => permit.watch(options.request));
   }
 
   override async next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>> {

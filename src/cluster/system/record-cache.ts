@@ -10,7 +10,8 @@ import { mayRememberData } from "../../support/known-data.ts";
 import { isolate } from "../../support/memory.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
-import { systemTarget, type Target } from "../access/target.ts";
+import type { Target } from "../access/target.ts";
+import { systemTarget } from "../store/store-target.ts";
 import { asOpenRequest } from "../access/open-request.ts";
 
 /** How long a record is used after it was read. A revoked right may keep working for this long. */

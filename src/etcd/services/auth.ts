@@ -10,6 +10,7 @@ import { StoreClient } from "../../cluster/store/store.ts";
 import { matchesSecret, readToken } from "../../cluster/access/secret.ts";
 import { drawSalt } from "../../cluster/system/users/password.ts";
 import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../cluster/system/users/record.ts";
+import { guarded } from "../../cluster/access/permit.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";
@@ -25,7 +26,7 @@ export async function authenticate(
   { name, password }: Received<typeof authenticateRequest>,
 ): Promise<Sent<typeof authenticateResponse>> {
   const { access, token } = (await knownToken(call, password.trim())) ?? (await tokenOfUser(call, name, password));
-  const store = new StoreClient(call.cluster, { ...call.target, access });
+  const store = new StoreClient(call.cluster, { ...call.target, access: access && guarded(access) });
   return { ...(await onlyHeader({ ...call, store })), token };
 }
 

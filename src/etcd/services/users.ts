@@ -9,7 +9,7 @@
 
 import { requireRole } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
-import { systemTargetFor } from "../../cluster/access/target.ts";
+import { systemTargetFor } from "../../cluster/store/store-target.ts";
 import { hashPassword } from "../../cluster/system/users/password.ts";
 import {
   type GroupUsers,

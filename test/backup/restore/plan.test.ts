@@ -8,7 +8,7 @@ import type { RestoreRequest } from "../../../src/backup/restore/request.ts";
 import { encodeText } from "../../../src/bytes/records.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
-import { storeTarget } from "../../../src/cluster/access/target.ts";
+import { storeTarget } from "../../../src/cluster/store/store-target.ts";
 import { putOperation, single } from "../../../src/kv/operations.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 import { fakeBucket } from "../fake-bucket.ts";

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { type Access, accessTo, covers, type Grant, type Role } from "../../../src/cluster/access/access.ts";
+import { guarded } from "../../../src/cluster/access/permit.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
@@ -37,7 +38,7 @@ class Group {
   readonly nodes = new FakeNamespace();
 
   store(access?: Access): StoreClient {
-    return new StoreClient(new ClusterClient(), { ...this.nodes.target(2000), access });
+    return new StoreClient(new ClusterClient(), { ...this.nodes.target(2000), access: access && guarded(access) });
   }
 }
 

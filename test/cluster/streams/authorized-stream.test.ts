@@ -3,6 +3,7 @@
 import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
+import { guarded } from "../../../src/cluster/access/permit.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import type { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
 import { AuthorizedStream } from "../../../src/cluster/streams/subscription.ts";
@@ -29,7 +30,7 @@ test("an hour, and a valid reader goes on", async () => {
   } as const;
   const access = accessTo(grant);
   const renew = vi.fn(() => Promise.resolve(access));
-  const target = { ...new FakeNamespace().target(), access: { ...access, renew } };
+  const target = { ...new FakeNamespace().target(), access: guarded({ ...access, renew }) };
   const flags = { format: "binary", startRevision: 0, withPrevious: false, noPut: false, noDelete: false } as const;
   const request = encodeWatchRequest({ ...allKeys, ...flags, progressMs: 0, fragment: true });
   const first = { kind: "open", opened: silent, position } as const;

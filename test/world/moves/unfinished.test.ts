@@ -13,7 +13,7 @@ import { changeRecords } from "../../../src/backup/restore/target-records.ts";
 import { partitionName } from "../../../src/client/base/partition-name.ts";
 import { partitionIndex } from "../../../src/client/base/partitions.ts";
 import type { RaftClient } from "../../../src/client/index.ts";
-import { storeTarget } from "../../../src/cluster/access/target.ts";
+import { storeTarget } from "../../../src/cluster/store/store-target.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";

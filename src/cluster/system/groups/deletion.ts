@@ -22,7 +22,8 @@ import { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring } from "../../base/errors.ts";
 import { askStatus, idsOf } from "../../members/node-status.ts";
 import { nameOfWrite } from "../../base/idempotency.ts";
-import { defaultGroup, systemTarget, type Target, within } from "../../access/target.ts";
+import { defaultGroup, type Target, within } from "../../access/target.ts";
+import { systemTarget } from "../../store/store-target.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
 import { deleteRegionalRecords, findNodes, type FoundNodes, readRecord } from "../../members/recorded-nodes.ts";
 

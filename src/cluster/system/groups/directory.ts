@@ -23,10 +23,11 @@ import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ignoring } from "../../base/errors.ts";
 import { readNewestStatus } from "../../members/node-status.ts";
 import { exactlyOnce, type ReadOptions, StoreClient } from "../../store/store.ts";
-import { defaultGroup, systemTargetFor, type Target } from "../../access/target.ts";
+import { defaultGroup, type Target } from "../../access/target.ts";
+import { systemTargetFor } from "../../store/store-target.ts";
 import { TokenStore } from "../tokens/token-store.ts";
 import { usersKey } from "../users/record.ts";
-import { directoryKey } from "../../members/known-groups.ts";
+import { directoryKey } from "./known-groups.ts";
 
 /** The records of a group in the directory. A missing one is null. */
 export interface GroupEntry {

@@ -14,7 +14,7 @@ import { encodeJson, isObject, parseJson } from "../../../bytes/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../../access/access.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../../base/errors.ts";
-import { directoryKey, epochInEntry } from "../../members/known-groups.ts";
+import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { Position } from "../../routing/transport/node-call.ts";
 import { exactlyOnce, StoreClient } from "../../store/store.ts";
 import { defaultGroup, type Target } from "../../access/target.ts";

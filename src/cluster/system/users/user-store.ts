@@ -4,7 +4,7 @@ import { encodeJson } from "../../../bytes/json.ts";
 import { withShare } from "../../../support/memory.ts";
 import { Deadline } from "../../../support/time.ts";
 import { ApiError, groupDeleted, notUnderstood } from "../../base/errors.ts";
-import { directoryKey, epochInEntry } from "../../members/known-groups.ts";
+import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { StoreClient } from "../../store/store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../../kv/operations.ts";
 import { decodeUsers, type GroupUsers, maxUsersBytes, noUsers, usersKey } from "./record.ts";

@@ -2,23 +2,22 @@
  * Refuses groups that the directory does not have, unless they are created by use.
  *
  * The first call to a Durable Object creates it, so a mistyped name would create a group. A deployment can forbid that.
- * `ClusterClient` then looks each new name up in the directory, the list of groups in the system group, before it calls
+ * The Worker then looks each new name up in the directory, the list of groups in the system group, before it calls
  * a node. The isolate remembers the names that it has found.
  */
 
-import { parsePartition, type Partition, partitionMark, partitionName } from "../../client/base/partition-name.ts";
-import { listQuery } from "../../kv/operations.ts";
-import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
-import type { MemberSpecification } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
-import { mayRememberData } from "../../support/known-data.ts";
-import { ApiError, notUnderstood } from "../base/errors.ts";
-import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/retry-policy.ts";
-import { SharedLookups } from "../routing/shared-lookups.ts";
-import type { NodeAnswer } from "../routing/transport/node-call.ts";
-import { countdown, systemTarget, type Target, within } from "../access/target.ts";
-import { withRemedy } from "../base/advice.ts";
+import { parsePartition, type Partition, partitionMark, partitionName } from "../../../client/base/partition-name.ts";
+import { listQuery } from "../../../kv/operations.ts";
+import { decodeAnswer, encodeQuery } from "../../../kv/query-codec.ts";
+import { parseJson } from "../../../bytes/json.ts";
+import { BoundedMap } from "../../../support/bounded-map.ts";
+import { mayRememberData } from "../../../support/known-data.ts";
+import { ApiError, notUnderstood } from "../../base/errors.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "../../routing/retry-policy.ts";
+import { SharedLookups } from "../../routing/shared-lookups.ts";
+import type { NodeAnswer } from "../../routing/transport/node-call.ts";
+import { countdown, type Reader, type Target, within } from "../../access/target.ts";
+import { withRemedy } from "../../base/advice.ts";
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
@@ -36,15 +35,6 @@ export function directoryKey(folder: "present" | "deleted" | "unfinished", group
 export function epochInEntry(item: { readonly value: Uint8Array | null } | null): number | undefined {
   // Only `GroupDirectory` writes these values.
   return item?.value ? ((parseJson(item.value) as { readonly epoch?: number }).epoch ?? 0) : undefined;
-}
-
-interface Reader {
-  queryQuorum(target: Target, query: Uint8Array): Promise<NodeAnswer>;
-  members(target: Target): readonly MemberSpecification[];
-  queryNodes(
-    target: Target,
-    query: { query: Uint8Array; members: MemberSpecification[]; consistency: "stale"; once: true },
-  ): Promise<NodeAnswer>;
 }
 
 /**
@@ -73,10 +63,23 @@ async function isListed(
   return await Promise.any([byMajority, ...byNodes]).catch(() => byMajority);
 }
 
-export class KnownGroups {
+const byClient = new WeakMap<Reader, KnownGroups>();
+
+export function knownGroupsOf(cluster: Reader): KnownGroups {
+  const known = byClient.get(cluster) ?? new KnownGroups(cluster);
+  byClient.set(cluster, known);
+  return known;
+}
+
+class KnownGroups {
+  private readonly cluster: Reader;
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
   private readonly known = new BoundedMap<string, true>(maxGroups);
   private readonly lookups = new SharedLookups();
+
+  constructor(cluster: Reader) {
+    this.cluster = cluster;
+  }
 
   /** Whether this isolate has seen the group in the directory. */
   has(group: string): boolean {
@@ -84,15 +87,16 @@ export class KnownGroups {
   }
 
   /** Throws `group_not_found` without a call to a node of the group, because that call would create it. */
-  async require(target: Target, cluster: Reader): Promise<void> {
+  async require(target: Target, system: (timeoutMs: number) => Target): Promise<void> {
     const { group } = target;
     if (this.known.has(group) && mayRememberData()) return;
     const partition = parsePartition(group);
     const [key = group] = partition === null ? [] : neighborsOf(partition);
-    await this.lookups.run(key, target.timeoutMs, (timeoutMs) => this.lookUp({ ...target, timeoutMs }, cluster));
+    await this.lookups.run(key, target.timeoutMs, (timeoutMs) => this.lookUp(group, system(timeoutMs)));
   }
 
-  private async lookUp({ group, env, timeoutMs, keepAlive }: Target, cluster: Reader): Promise<void> {
+  private async lookUp(group: string, directory: Target): Promise<void> {
+    const { cluster } = this;
     if (this.known.has(group) && mayRememberData()) return;
     const partition = parsePartition(group);
     const names = [group, ...(partition === null ? [] : neighborsOf(partition))];
@@ -104,7 +108,7 @@ export class KnownGroups {
       for (const name of listed) this.known.set(name, true);
       return listed.includes(group);
     };
-    const system = countdown(systemTarget(env, timeoutMs, keepAlive));
+    const system = countdown(directory);
     if (await isListed(cluster, system(), encodeQuery({ kind: "getMany", keys, withValues: false }), learn)) return;
     if (partition !== null) {
       const command = `raftctl group put ${partition.base} --partitions ${partition.count}`;
@@ -122,9 +126,9 @@ function neighborsOf({ base, count, index }: Partition): string[] {
 }
 
 /** Throws `invalid_group` for a partition whose name is in use with another count. Call it before the group is created. */
-export async function refuseOtherCount(cluster: Reader, { group, env, timeoutMs, keepAlive }: Target): Promise<void> {
+export async function refuseOtherCount(cluster: Reader, system: Target, group: string): Promise<void> {
   const partition = parsePartition(group);
-  const mismatch = partition && (await countMismatch(cluster, systemTarget(env, timeoutMs, keepAlive), partition));
+  const mismatch = partition && (await countMismatch(cluster, system, partition));
   if (mismatch !== null) throw new ApiError("invalid_group", `${mismatch} Another number needs another name.`);
 }
 
