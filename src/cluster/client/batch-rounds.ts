@@ -12,11 +12,11 @@ import { type CallOutcome, internalPath, maxAttemptMs } from "../../protocol/cal
 import { Backoff, Deadline } from "../../support/time.ts";
 import type { Target } from "../access/target.ts";
 import { ApiError, notUnderstood } from "../base/errors.ts";
+import { askLeader } from "../routing/leader-search.ts";
 import type { NodeClient } from "../routing/node-client.ts";
 import { failureMessages, type FinalError, finalError, lastError, reasonOf } from "../routing/refusals.ts";
 import { type LeaderCall, leaderError } from "../routing/retry-loop.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
-import { askLeader } from "./ask-leader.ts";
 
 /** The result or the error of one command. @inline */
 export type CommandAnswer = NodeAnswer | ApiError;

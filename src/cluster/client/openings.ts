@@ -4,14 +4,13 @@ import { internalPath, type MemberSpecification } from "../../protocol/calls.ts"
 import type { Target } from "../access/target.ts";
 import { notUnderstood, withPeriod } from "../base/errors.ts";
 import { findMember } from "../members/all-members.ts";
-import { LeaderSearch } from "../routing/leader-search.ts";
+import { askLeader, LeaderSearch } from "../routing/leader-search.ts";
 import type { NodeClient } from "../routing/node-client.ts";
 import { NodeRounds, wakeLeader } from "../routing/node-rounds.ts";
 import { readCall, RetryLoop } from "../routing/retry-loop.ts";
 import { isBadRequest, type NodeCall, type Opened, type Opening } from "../routing/transport/node-call.ts";
 import { openNodeSocket } from "../streams/node-stream.ts";
 import type { SubscribeRequest } from "../streams/subscription.ts";
-import { askLeader } from "./ask-leader.ts";
 
 /**
  * Opens the connection of a watch. Near nodes are tried first, and the node `avoid` last. Among equally near nodes the

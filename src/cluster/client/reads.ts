@@ -4,14 +4,13 @@ import { type Consistency, internalPath, type MemberSpecification, type ReadBoun
 import { Deadline } from "../../support/time.ts";
 import { countdown, type Target } from "../access/target.ts";
 import { ApiError } from "../base/errors.ts";
-import { LeaderSearch } from "../routing/leader-search.ts";
+import { askLeader, LeaderSearch } from "../routing/leader-search.ts";
 import type { NodeClient } from "../routing/node-client.ts";
 import { NodeRounds, wakeLeader } from "../routing/node-rounds.ts";
 import { QuorumRead } from "../routing/quorum-read.ts";
 import { handlingOf } from "../routing/refusals.ts";
 import { readCall, RetryLoop } from "../routing/retry-loop.ts";
 import type { CallResult, NodeAnswer, Unserved } from "../routing/transport/node-call.ts";
-import { askLeader } from "./ask-leader.ts";
 
 /** @inline */
 export interface NodeQuery {

@@ -21,7 +21,15 @@ import { maySearch } from "./inquiries.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
 import { failureMessages, overloadError } from "./refusals.ts";
 import { RequestTrace } from "./request-log.ts";
-import { isProposal, type Pause, readCall, RetryLoop, type Route, type RouteStep } from "./retry-loop.ts";
+import {
+  isProposal,
+  type LeaderCall,
+  type Pause,
+  readCall,
+  RetryLoop,
+  type Route,
+  type RouteStep,
+} from "./retry-loop.ts";
 import {
   afterDiscovery,
   afterLeaderAttempt,
@@ -53,11 +61,32 @@ type Answer = Exclude<CallResult, Unserved>;
  */
 export type LeaderAttempt = (leader: MemberSpecification, call: NodeCall) => Promise<CallResult>;
 
-/** Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result in time. */
-export async function runAtLeader(loop: RetryLoop, attempt?: LeaderAttempt): Promise<NodeAnswer> {
+/**
+ * Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result within
+ * the target's time, and at once if the leader has just reported that it is overloaded.
+ */
+export async function askLeader(
+  nodes: NodeClient,
+  target: Target,
+  call: LeaderCall,
+  attempt?: LeaderAttempt,
+): Promise<NodeAnswer> {
+  const loop = new RetryLoop(nodes, target, call);
+  if (loop.view.isOverloaded(call.path) && isOrdinary(call, target)) {
+    const error = loop.error(overloadError.code, overloadError.message);
+    loop.end(error);
+    throw error;
+  }
   const { body, position } = await loop.run(new LeaderSearch(loop, attempt));
-  loop.target.writes?.answered(loop.target.group, position.generation);
+  target.writes?.answered(target.group, position.generation);
   return { body, position, ambiguous: loop.state.ambiguous };
+}
+
+/** Whether an overloaded leader refuses the call. */
+function isOrdinary({ path, body }: LeaderCall, { application }: Target): boolean {
+  if (path === internalPath.query) return body === null || application?.isUrgent(body, "query") !== true;
+  if (path === internalPath.propose) return body === null || application?.isUrgent(body, "command") !== true;
+  return path === internalPath.proposeAll;
 }
 
 /**
@@ -65,9 +94,7 @@ export async function runAtLeader(loop: RetryLoop, attempt?: LeaderAttempt): Pro
  * failure is not logged: that request may still succeed.
  */
 export function confirmLeader(nodes: NodeClient, target: Target, body: Uint8Array | null = null): Promise<NodeAnswer> {
-  return runAtLeader(
-    new RetryLoop(nodes, target, { ...readCall(internalPath.confirm, body), trace: new RequestTrace() }),
-  );
+  return askLeader(nodes, target, { ...readCall(internalPath.confirm, body), trace: new RequestTrace() });
 }
 
 /**
@@ -77,7 +104,7 @@ export function confirmLeader(nodes: NodeClient, target: Target, body: Uint8Arra
 export async function readLeaderStatus(nodes: NodeClient, target: Target): Promise<GroupStatus> {
   for (const deadline = new Deadline(target.timeoutMs); ;) {
     const left = { ...target, timeoutMs: deadline.remainingMs };
-    const { position } = await runAtLeader(new RetryLoop(nodes, left, readCall(internalPath.confirm, null)));
+    const { position } = await askLeader(nodes, left, readCall(internalPath.confirm, null));
     const leader = nodes.members(target).find(({ id }) => id === position.node);
     const result = leader && (await nodes.call(leader, statusCall(target, deadline.remainingMs)));
     const status = result && statusIn(result);
