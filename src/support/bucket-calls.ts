@@ -84,8 +84,3 @@ export async function listKeys(bucket: R2Bucket, options: R2ListOptions, limit: 
     next = { ...options, cursor: page.cursor };
   }
 }
-
-export function logBucketFailure(error: unknown): void {
-  // oxlint-disable-next-line eslint/no-console -- Workers Logs stores printed lines
-  console.log(JSON.stringify({ event: "bucket_failed", reason: String(error) }));
-}

@@ -5,12 +5,12 @@ import {
   ignoringLock,
   isLocked,
   listKeys,
-  logBucketFailure,
   maxCallKeys,
   retryBucket,
   tooFrequent,
   writeText,
 } from "../../support/bucket-calls.ts";
+import { logAccess } from "./log.ts";
 
 /** Like `retryBucket`, but throws `unavailable`. */
 export function callBucket<Result>(call: () => Promise<Result>, maxAttempts?: number): Promise<Result> {
@@ -44,7 +44,7 @@ export async function deleteUnlocked(bucket: R2Bucket, keys: readonly string[]):
  * only the log has it.
  */
 export function bucketFailed(error: unknown): never {
-  logBucketFailure(error);
+  logAccess({ event: "bucket_failed", reason: String(error) });
   if (isLocked(error)) {
     const cause = "A bucket lock keeps a key of the backups from being overwritten or deleted (R2's error 10069).";
     throw new ApiError("unavailable", `${cause} Lock only the prefixes that docs/operate/bucket.md names.`);

@@ -13,6 +13,7 @@ export interface AccessLine {
     | "administered"
     | "system_write"
     | "group_not_listed"
+    | "bucket_failed"
     | "call_failed"
     | "request_failed"
     | "request_slow"

@@ -6,8 +6,9 @@
  */
 
 import { withTimeout } from "../../support/time.ts";
-import { ignoringLock, logBucketFailure } from "../../support/bucket-calls.ts";
+import { ignoringLock } from "../../support/bucket-calls.ts";
 import { type ObjectEntry, RegistryEntries, registryIdOf } from "./entries.ts";
+import { log } from "../metrics/log-lines.ts";
 
 /** `round` and `noticeMs` make the key of the group's notice. The time is null until the bucket has that notice. */
 export interface Standing {
@@ -66,7 +67,7 @@ export class BucketRegistrar {
 }
 
 function logged(error: unknown): never {
-  logBucketFailure(error);
+  log({ event: "bucket_failed", reason: String(error) });
   throw error;
 }
 
