@@ -6,7 +6,7 @@ import { createUnlisted, eraseUnlisted } from "../cluster/members/unlisted.ts";
 import { type MemberReport, reportGroup } from "../cluster/members/node-status.ts";
 import { recoverGroup } from "../cluster/recovery/recovery.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { readMembers } from "../env.ts";
+import { checkedMembers, placeIn } from "../env.ts";
 import type { MemberSpecification, NodeStatus } from "../protocol/calls.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
@@ -110,7 +110,7 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
     throw new ApiError("invalid_parameter", "The new node needs a different id from the node that it replaces.");
   }
   // A list needs a voter, and `by` may be a learner.
-  readNodes([by, { id }], ["by.", ""]);
+  readNodes([by, { id }], ["by", ""]);
   const { members } = (await clientOf(target).leaderStatus(target)).status;
   const replaced = members.find((member) => member.id === id);
   if (replaced === undefined && !members.some((member) => member.id === by.id)) {
@@ -126,19 +126,18 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
  * Checks nodes by the rules of `RAFT_MEMBERS`, but refuses what that setting only warns of, and names the caller's
  * argument.
  *
- * @param names what precedes the fields of each node in a message, if the nodes were not passed as a list
+ * @param names what a message calls each node, if the nodes were not passed as a list
  */
 function readNodes(nodes: readonly ObjectNode[], names: readonly string[] = []): readonly MemberSpecification[] {
-  try {
-    return readMembers({ RAFT_MEMBERS: Array.isArray(nodes) ? nodes : [] }, (problem) => {
-      throw new Error(problem);
-    });
-  } catch (error) {
-    const problem = (error as Error).message
-      .replace(/^.*?RAFT_MEMBERS/, "The argument nodes")
-      .replace(/nodes\[(\d+)\]\./, (item, at: string) => names[Number(at)] ?? item);
-    throw new ApiError("invalid_parameter", `${problem}.`);
-  }
+  const nameOf = (position?: number, field?: string): string => {
+    const name = position === undefined ? undefined : names[position];
+    if (name === undefined) return `The argument ${placeIn("nodes", position, field)}`;
+    return `The argument ${[name, field].filter(Boolean).join(".")}`;
+  };
+  const refusal = (problem: string): Error => new ApiError("invalid_parameter", `${problem}.`);
+  return checkedMembers(nodes, nameOf, refusal, (problem) => {
+    throw refusal(problem);
+  });
 }
 
 async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {

@@ -14,6 +14,7 @@ import { SentWrites } from "../../cluster/client/sent-writes.ts";
 import { showsEffect } from "../../cluster/base/answers.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { memoryOf } from "../body/request-memory.ts";
+import { needsToken } from "../known-messages.ts";
 
 /** The rights of each authorized request. The value is undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
@@ -78,7 +79,7 @@ export function writesOf(request: Request): SentWrites {
   return sent;
 }
 
-export function unauthorized(message = "This API requires the header Authorization: Bearer <API_TOKEN>."): ApiError {
+export function unauthorized(message = needsToken): ApiError {
   return new ApiError("unauthorized", message, { headers: { "www-authenticate": 'Bearer realm="durable-raft"' } });
 }
 

@@ -13,6 +13,7 @@ import { type LocalCluster, startTestCluster } from "../../support/test-cluster.
 import { type EtcdServer, isInstalled, startEtcd } from "../../etcd/compare/etcd-server.ts";
 import { raftctlProgram } from "../../support/raftctl.ts";
 import { patience } from "../patience.ts";
+import { needsToken } from "../../../src/api/known-messages.ts";
 
 interface Result {
   readonly code: number | null;
@@ -251,7 +252,7 @@ test("tokens are found by their names, unless several have the same", async () =
 });
 
 test("a wrong token is told apart from a missing one", async () => {
-  const error = { code: "unauthorized", message: "This API requires the header Authorization.", ambiguous: false };
+  const error = { code: "unauthorized", message: needsToken, ambiguous: false };
   const server = createHttpServer((_, response) => {
     response.writeHead(401, { "content-type": "application/json" }).end(JSON.stringify({ error }));
   });
