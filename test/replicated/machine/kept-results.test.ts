@@ -11,7 +11,8 @@ import { encodeEnvelope } from "../../../src/machines/envelope.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
 import type { Sql } from "../../../src/sql/sql.ts";
-import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
+import type { HostedMachine } from "../../../src/node/contract/internal.ts";
+import type { CommittedCommand } from "../../../src/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
@@ -51,9 +52,9 @@ class Tickets extends TestClass {
 /** One node. Its database outlives its state machines. */
 interface Node {
   readonly sql: NodeSql;
-  machine: StateMachine;
+  machine: HostedMachine;
   applied: number;
-  readonly restart: () => StateMachine;
+  readonly restart: () => HostedMachine;
 }
 
 interface Door {
@@ -63,7 +64,7 @@ interface Door {
   text(result: Uint8Array): string;
 }
 
-const nodeOf = (sql: NodeSql, restart: () => StateMachine): Node => ({ sql, restart, machine: restart(), applied: 0 });
+const nodeOf = (sql: NodeSql, restart: () => HostedMachine): Node => ({ sql, restart, machine: restart(), applied: 0 });
 
 const commands: Door = {
   node: (isReleased, sql) =>
@@ -79,7 +80,7 @@ const commands: Door = {
   text: (result) => decode(result.subarray(1)),
 };
 
-const hosts = new WeakMap<StateMachine, ClassNode>();
+const hosts = new WeakMap<HostedMachine, ClassNode>();
 const methods: Door = {
   node(_isReleased, sql) {
     sql.deserialize(new ClassNode(new Tickets()).sql.serialize());

@@ -2,7 +2,8 @@
 
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
 import type { DigestPart } from "../../../src/sql/digest-tables.ts";
-import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
+import type { HostedMachine } from "../../../src/node/contract/internal.ts";
+import type { CommittedCommand } from "../../../src/state-machine.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";
 
 export interface MachineListener {
@@ -13,7 +14,7 @@ export interface MachineListener {
   foreseen(): void;
 }
 
-export class DigestMachine implements StateMachine {
+export class DigestMachine implements HostedMachine {
   readonly predictResult?: (command: CommittedCommand) => Uint8Array | null;
   readonly predictAfter?: (earlier: readonly CommittedCommand[], command: CommittedCommand) => Uint8Array | null;
   readonly nextTimerMs?: () => number | null;
@@ -22,12 +23,12 @@ export class DigestMachine implements StateMachine {
   readonly isUnwatched?: (command: Uint8Array) => boolean;
   readonly publish?: () => void;
   readonly hasPendingMessages?: () => boolean;
-  private readonly inner: StateMachine;
+  private readonly inner: HostedMachine;
   private readonly listener: MachineListener;
   private applied: number;
 
   /** @param digest the digest of all commands from before this node's start */
-  constructor(inner: StateMachine, digest: number, listener: MachineListener) {
+  constructor(inner: HostedMachine, digest: number, listener: MachineListener) {
     this.inner = inner;
     this.applied = digest;
     this.listener = listener;
