@@ -173,12 +173,12 @@ export class RequestTrace {
 
   fields(): Pick<RequestLine, "ms" | "search_ms" | "node_ms" | "pause_ms" | "attempts" | "trace"> {
     this.enter(this.phase);
-    const { search, node, pause } = this.spentMs;
+    const { spentMs } = this;
     return {
       ms: Math.round(this.ms),
-      search_ms: Math.round(search),
-      node_ms: Math.round(node),
-      pause_ms: Math.round(pause),
+      search_ms: Math.round(spentMs.search),
+      node_ms: Math.round(spentMs.node),
+      pause_ms: Math.round(spentMs.pause),
       attempts: this.count,
       trace: this.attempts.map((one) => `${withRegion(one.node)} ${one.outcome} ${Math.round(one.ms)} ms`).join(", "),
     };
