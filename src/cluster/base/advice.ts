@@ -1,9 +1,12 @@
 /**
- * An error states its cause. What to do about it depends on the door through which the caller came, such as HTTP, a
- * binding or a stub, so each door has its own `Advice`.
+ * The advice that follows the cause of an error.
+ *
+ * What to do about an error depends on how the caller came: by HTTP, a binding or a stub. Each such door has its own
+ * `Advice`.
  */
 
-import type { ErrorCode } from "./errors.ts";
+/** The error codes whose remedy depends on the door. */
+type RemediedCode = "forbidden" | "invalid_name" | "group_not_found";
 
 export interface Advice {
   /** The door's name for an idempotency key. */
@@ -19,7 +22,7 @@ export interface Advice {
   /** The same for a change of members. */
   readonly checkMembers: string;
   /** What follows the cause of an error, by its code. `subject` is what the error is about, such as a group. */
-  readonly remedies?: Readonly<Partial<Record<ErrorCode, (subject: string) => string>>>;
+  readonly remedies?: Readonly<Partial<Record<RemediedCode, (subject: string) => string>>>;
 }
 
 /** For a program that calls the library itself. `ApiError.message` has this advice. */
@@ -40,7 +43,7 @@ export function spell(message: ErrorMessage, advice = plainAdvice): string {
 }
 
 /** A cause, followed by the door's remedy for the code, if it has one. */
-export function withRemedy(code: ErrorCode, cause: ErrorMessage, subject = ""): ErrorMessage {
+export function withRemedy(code: RemediedCode, cause: ErrorMessage, subject = ""): ErrorMessage {
   return (advice) => {
     const remedy = advice.remedies?.[code]?.(subject);
     return remedy === undefined ? spell(cause, advice) : `${spell(cause, advice)} ${remedy}`;
