@@ -6,7 +6,7 @@ import { createUnlisted, eraseUnlisted } from "../cluster/members/unlisted.ts";
 import { type MemberReport, reportGroup } from "../cluster/members/node-status.ts";
 import { recoverGroup } from "../cluster/recovery/recovery.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { checkedMembers, placeIn } from "../env.ts";
+import { checkedMembers, pathIn } from "../env.ts";
 import type { MemberSpecification, NodeStatus } from "../protocol/calls.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
@@ -131,7 +131,7 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
 function readNodes(nodes: readonly ObjectNode[], names: readonly string[] = []): readonly MemberSpecification[] {
   const nameOf = (position?: number, field?: string): string => {
     const name = position === undefined ? undefined : names[position];
-    if (name === undefined) return `The argument ${placeIn("nodes", position, field)}`;
+    if (name === undefined) return `The argument ${pathIn("nodes", position, field)}`;
     return `The argument ${[name, field].filter(Boolean).join(".")}`;
   };
   const refusal = (problem: string): Error => new ApiError("invalid_parameter", `${problem}.`);
