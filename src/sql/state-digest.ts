@@ -1,9 +1,8 @@
 /** Computes the digest of any tables of a user's state machine, also of the virtual ones that store rows. */
 
-import type { DigestPart } from "./digest-tables.ts";
 import type { Sql } from "./sql.ts";
 import { isVirtual, moduleOf } from "./definitions.ts";
-import { digestShapes, readAllShapes, type Shape } from "./digest-tables.ts";
+import { type DigestPart, digestShapes, readAllShapes, type Shape } from "./digest-tables.ts";
 import { quoted, type SchemaEntry } from "./table-shape.ts";
 
 /** An instance is valid until a definition changes. */

@@ -1,8 +1,13 @@
 /** Tests that the parts of a digest cover every row, and depend on nothing but the rows. */
 
 import { expect, test } from "vitest";
-import { digestShapes, digestTables, readExactShape, readShapes } from "../../src/sql/digest-tables.ts";
-import type { DigestPart } from "../../src/sql/digest-tables.ts";
+import {
+  type DigestPart,
+  digestShapes,
+  digestTables,
+  readExactShape,
+  readShapes,
+} from "../../src/sql/digest-tables.ts";
 import type { Sql, SqlRow } from "../../src/sql/sql.ts";
 import { NodeSql } from "../support/node-sql.ts";
 

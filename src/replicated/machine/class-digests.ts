@@ -8,9 +8,15 @@
 
 import { machineTables } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
-import { digestShapes, readExactShape, readShapes, type Shape, versionOf } from "../../sql/digest-tables.ts";
+import {
+  type DigestPart,
+  digestShapes,
+  readExactShape,
+  readShapes,
+  type Shape,
+  versionOf,
+} from "../../sql/digest-tables.ts";
 import { RowHash } from "../../sql/row-hash.ts";
-import type { DigestPart } from "../../sql/digest-tables.ts";
 import type { Sql } from "../../sql/sql.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { ClassState } from "./class-state.ts";
