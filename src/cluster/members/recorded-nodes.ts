@@ -4,7 +4,7 @@ import { identifiersIn } from "../../env.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../bytes/json.ts";
 import { epochOf, type EpochRequest, memberRecord } from "../../protocol/membership.ts";
-import { ClusterClient } from "../client/cluster-client.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
 import { ignoring } from "../base/errors.ts";
 import { regionalRecords } from "../routing/node-client.ts";
 import { idsOf, maxStatusMs, reportGroup, tellNodes } from "./node-status.ts";
