@@ -22,7 +22,7 @@ import { opensSession, sessionOwnerOf } from "./session-owner.ts";
 import { type Answers, countdown, type Permit, type Reader, type Rights, type Target, type Write } from "./target.ts";
 
 declare module "./target.ts" {
-  // The store's own code reads all of `target.access`.
+  // oxlint-disable-next-line typescript/no-empty-object-type -- it gives `target.access` the store's fields
   interface Rights extends Access {}
 }
 
