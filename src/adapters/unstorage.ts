@@ -80,7 +80,6 @@ class Namespace {
     this.mayClear = base !== "" || ownsPrefix;
   }
 
-  /** Whether each key that begins with the base belongs to the storage. */
   get isExclusive(): boolean {
     return this.base !== "" && !this.isShared;
   }

@@ -1,9 +1,8 @@
 /**
  * Writes a survey of all groups in Prometheus' text format.
  *
- * `GET /v1/deployment/metrics` returns this text. A survey is the collected health reports of all groups. A scrape must
- * not wake idle groups, so only nodes that are awake contribute their own metrics. For the others, a few gauges are
- * derived from their summaries in the survey.
+ * A survey is the collected health reports of all groups. A scrape must not wake idle groups, so only nodes that are
+ * awake contribute their own metrics. For the others, a few gauges are derived from their summaries in the survey.
  */
 
 import { healthLevels } from "../cluster/health/findings.ts";

@@ -1,10 +1,8 @@
 /**
  * Reads and writes the headers of the API: conditions, idempotency keys, metadata and bookmarks.
  *
- * The routes call these functions, which throw `invalid_header` for a header that is malformed or unsupported.
- * Conditions are HTTP's `If-Match` and `If-None-Match`, with a key's revision as its ETag. A bookmark is an opaque
- * position in a group's log. The responses of a group carry one, and a client that sends it with a later read gets a
- * state that is at least as new, even from a follower.
+ * These functions throw `invalid_header` for a header that is malformed or unsupported. Conditions are HTTP's
+ * `If-Match` and `If-None-Match`, with a key's revision as its ETag.
  */
 
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";

@@ -120,7 +120,6 @@ function queryParts(request: Request): readonly string[] {
   return parts.filter((part) => part !== "" && !(isRead && part.startsWith("_=")));
 }
 
-/** Throws if the request has a query parameter. */
 export function refuseParameters(request: Request): void {
   if (queryParts(request).length > 0) throw new ApiError("invalid_parameter", "This path takes no parameters.");
 }

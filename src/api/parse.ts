@@ -1,9 +1,8 @@
 /**
  * Parses numbers, times, lifetimes of keys and percent-encoded bytes.
  *
- * These are the texts in query parameters and JSON fields. The parsers accept the spellings that common languages and
- * tools produce, such as `5.0` for 5 or `PT30S` for 30 seconds. A `parse…` function returns undefined for invalid text,
- * and its caller words the error.
+ * The parsers accept the spellings that common languages and tools produce, such as `5.0` for 5 or `PT30S` for 30
+ * seconds. A `parse…` function returns undefined for invalid text, and its caller words the error.
  */
 
 import { parseTtlMs, unitMs } from "../support/duration.ts";
@@ -21,7 +20,7 @@ export type Refuse = (name: string, rule: string, named?: readonly string[]) => 
 /** Matches a number with an optional fraction and exponent. In a query, a plus arrives as a space. */
 const numeral = /^([+-]?)(\d{1,40})(?:\.(\d{1,40}))?(?:e[+ ]?(\d{1,2}))?$/i;
 
-/** A whole number, also if it is spelled as `+5`, `05`, `5.0` or `1e3`. Undefined if it is invalid. */
+/** A whole number, also if it is spelled as `+5`, `05`, `5.0` or `1e3`. */
 export function parseWhole(text: string): bigint | undefined {
   const [, sign, digits, fraction = "", exponent = "0"] = numeral.exec(text.trim()) ?? [];
   if (digits === undefined) return undefined;
@@ -32,7 +31,7 @@ export function parseWhole(text: string): bigint | undefined {
   return sign === "-" ? -value : value;
 }
 
-/** A 64-bit integer in canonical digits, without a plus sign or leading zeros. Undefined if it is invalid. */
+/** A 64-bit integer in canonical digits, without a plus sign or leading zeros. */
 export function parseInt64(text: string): string | undefined {
   const value = parseWhole(text);
   return value !== undefined && BigInt.asIntN(64, value) === value ? value.toString() : undefined;
@@ -44,7 +43,7 @@ export function parseLease(text: string): LeaseId | undefined {
   return id === noLease ? undefined : id;
 }
 
-/** A whole number from 0 to 2^53 - 1. Undefined if it is invalid. */
+/** A whole number from 0 to 2^53 - 1. */
 export function parseCount(text: string): number | undefined {
   const count = Number(parseWhole(text) ?? -1n);
   return Number.isSafeInteger(count) && count >= 0 ? count : undefined;

@@ -1,9 +1,8 @@
 /**
  * Counts the requests of an isolate by group, status and token, and sends the sums to the monitor.
  *
- * The monitor is the Durable Object that collects the deployment's health and metrics. With `RAFT_COUNT_REQUESTS`, the
- * middleware in `base-app.ts` counts each request here. The first request of a period stays alive for `sendAfterMs`,
- * and then sends the counts of all requests in one call.
+ * With `RAFT_COUNT_REQUESTS`, each request is counted here. The first request of a period stays alive for
+ * `sendAfterMs`, and then sends the counts of all requests in one call.
  */
 
 import { hasGroup } from "../cluster/access/access.ts";

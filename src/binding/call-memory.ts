@@ -6,8 +6,7 @@
  * so they can't wait for a reservation. And its result can't be streamed: RPC needs all of it as objects at once.
  *
  * So each method runs within `holdingAnswers`, which counts the open call with its arguments. It uses `withMemoryFor`
- * before it copies a large argument into a command, and `reserveResult` before it converts many items to objects. A
- * "share" is such a reservation.
+ * before it copies a large argument into a command, and `reserveResult` before it converts many items to objects.
  */
 
 import { maxJsonBytes } from "../api/body/json-fields.ts";

@@ -1,9 +1,9 @@
 /**
  * Serves the requests of `connect(binding)`, with the rights that the binding's props give.
  *
- * The client speaks the HTTP API even over a service binding, and the entrypoint `Raft` passes those requests to
- * `serveClient`. They have no token. Instead, the `props` of the binding in the calling Worker's configuration can
- * limit it to a group, a role and prefixes. Only the routes of the store and of groups are offered.
+ * The client speaks the HTTP API even over a service binding. Its requests have no token. Instead, the `props` of the
+ * binding in the calling Worker's configuration can limit it to a group, a role and prefixes. Only the routes of the
+ * store and of groups are offered.
  */
 
 import { type ApiApp, baseApp, guardRoutes } from "../api/base-app.ts";

@@ -1,10 +1,4 @@
-/**
- * Leases, locks and elections for other Workers.
- *
- * These functions implement the RPC methods of the entrypoint `Raft` (`entrypoint.ts`). Each validates the caller's
- * arguments, and calls the same code as the HTTP API. A lock or an election is a queue of "waiters", which are keys
- * with a lease. The first waiter holds the lock or leads.
- */
+/** Leases, locks and elections for other Workers. */
 
 import { parseTtlMs } from "../support/duration.ts";
 import { acquire } from "../cluster/coordination/acquire.ts";

@@ -3,8 +3,6 @@
  *
  * A Worker that was written for Workers KV can bind the entrypoint `KvNamespace` in place of its namespace, and keep
  * its code. The methods here receive the same arguments over RPC, and read and write the keys of one group.
- * `kv-rules.ts` validates the arguments with the limits and messages of Workers KV, and `kv-values.ts` converts the
- * results.
  */
 
 import { WorkerEntrypoint } from "cloudflare:workers";

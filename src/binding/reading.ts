@@ -1,9 +1,8 @@
 /**
  * Reads for other Workers.
  *
- * These functions implement the reading RPC methods of the entrypoint `Raft` (`entrypoint.ts`). Each validates its
- * arguments, sends one query to the group, and converts the items to the client's types. `argumentFields` renames
- * options to the names of the HTTP API, so `maxStalenessMs` is read here as `max_staleness_ms`.
+ * `argumentFields` renames options to the names of the HTTP API, so `maxStalenessMs` is read here as
+ * `max_staleness_ms`.
  */
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";

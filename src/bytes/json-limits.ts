@@ -2,9 +2,8 @@
  * Checks the shape of JSON before it is parsed, because a parsed value can take fifty times the memory of its text.
  *
  * A request body within the limit of bytes can still exhaust the isolate's memory or block it for seconds, for example
- * with millions of empty arrays. So the API calls `jsonExcess` before `JSON.parse`. It scans the text, and counts the
- * values, the depth, the members and the digits. Shapes that cost V8 more than usual count as several values. Metadata
- * is the field `metadata` of a request, in which users choose the names of members freely.
+ * with millions of empty arrays. Shapes that cost V8 more than usual count as several values. Metadata is the field
+ * `metadata` of a request, in which users choose the names of members freely.
  */
 
 import { stringEnd } from "./repeated-name.ts";

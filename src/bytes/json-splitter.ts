@@ -1,9 +1,9 @@
 /**
  * Finds the values in JSON text that arrives in pieces, without parsing them.
  *
- * An imported dump, or a stream of requests to etcd's API, can be far larger than the memory of an isolate. Their
- * readers extend this class to cut the text into single values, and parse one at a time. A piece is one chunk of the
- * text as it arrives. The open value is the one that has begun and is not complete yet.
+ * An imported dump, or a stream of requests to etcd's API, can be far larger than the memory of an isolate. So a
+ * subclass cuts the text into single values. A piece is one chunk of the text as it arrives. The open value is the one
+ * that has begun and is not complete yet.
  */
 
 const [quote, comma, backslash] = [0x22, 0x2c, 0x5c];
@@ -74,7 +74,6 @@ export abstract class JsonSplitter {
     return this.start !== -1;
   }
 
-  /** The length of the value that is not complete yet. */
   get openLength(): number {
     return this.isOpen ? this.begunLength + Math.min(this.at, this.piece.length) - this.start : 0;
   }

@@ -14,7 +14,6 @@ const endMark = 0xffff_ffff;
 /** The length that marks the next part as a note about the stream. */
 const noteMark = 0xffff_fffe;
 
-/** The last bytes of a complete stream. */
 export const endOfParts = new ByteWriter(4).u32(endMark).finish();
 
 /** One part of a stream. */
@@ -29,7 +28,6 @@ export function encodeNote(note: number): Uint8Array {
   return new ByteWriter(16).u32(noteMark).bytes(new ByteWriter(8).u53(note).finish()).finish();
 }
 
-/** All parts as one body. */
 export function encodeParts(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter(parts.reduce((sum, part) => sum + 4 + part.length, 4));
   return writer.list(parts, (to, part) => to.bytes(part)).finish();
@@ -45,7 +43,6 @@ export function decodeParts(body: Uint8Array, maxParts = Number.POSITIVE_INFINIT
   return parts;
 }
 
-/** Splits a stream of chunks into its parts. */
 export class PartsReader {
   /** True once the end mark was read: no part is missing. */
   ended = false;

@@ -1,9 +1,7 @@
 /**
  * Writes and reads binary records with big-endian numbers.
  *
- * Log entries, the frames between nodes, and the store's commands are all encoded with `ByteWriter`, and decoded with
- * `ByteReader`. A record has no field names or types, so its reader must call the same methods in the same order. The
- * reader checks every length, and throws a `MalformedError` for bytes that do not fit.
+ * A record has no field names or types, so its reader must call the same methods in the same order.
  */
 
 interface Buffer {
@@ -91,7 +89,6 @@ export class ByteWriter {
     return this;
   }
 
-  /** A signed 64-bit integer. */
   i64(value: bigint): this {
     if (BigInt.asIntN(64, value) !== value) throw new RangeError(`not a whole number of 64 bits: ${value}`);
     this.reserve(8);
@@ -186,7 +183,6 @@ function allocate(capacityBytes: number): Buffer {
 
 const ascii = /^[\x20-\x7e]*$/;
 
-/** The length of a text in UTF-8. */
 export function utf8Bytes(text: string): number {
   return ascii.test(text) ? text.length : encoder.encode(text).length;
 }
@@ -196,7 +192,6 @@ export class MalformedError extends Error {
   override readonly name = "MalformedError";
 }
 
-/** Undefined if `decode` throws a `MalformedError`. */
 export function unlessMalformed<Value>(decode: () => Value): Value | undefined {
   try {
     return decode();
@@ -244,7 +239,6 @@ export class ByteReader {
     return this.view.getFloat64(this.take(8));
   }
 
-  /** A signed 64-bit integer. */
   i64(): bigint {
     return this.view.getBigInt64(this.take(8));
   }

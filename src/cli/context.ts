@@ -1,10 +1,8 @@
 /**
  * The context of a command: its connection, its output and the notation of keys.
  *
- * A command that talks to a server calls `contextOf`, which builds these from the global options, the environment and
- * the stored login. The notation says whether keys and values on the command line and in the output are text,
- * hexadecimal digits or base64. The file also has what several commands share: the parsers for ranges of keys,
- * durations and sizes, and the handling of Ctrl-C.
+ * The notation says whether keys and values on the command line and in the output are text, hexadecimal digits or
+ * base64.
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";

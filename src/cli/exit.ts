@@ -27,7 +27,6 @@ export const exitCode = {
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly exitCode: number;
-  /** The suggested next step. */
   readonly hint: string;
 
   constructor(message: string, code: number, hint = "") {

@@ -36,7 +36,6 @@ export async function receivesInput(waitMs: number): Promise<boolean | undefined
   return chunk === undefined ? undefined : chunk.done !== true;
 }
 
-/** Whether a user at a terminal can answer a question. */
 export function canAsk(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY;
 }

@@ -1,9 +1,4 @@
-/**
- * Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes.
- *
- * The settings are the address of the server, the token or etcd user, and the group. `contextOf` resolves them for a
- * command. `check-options.ts` calls the checks here, for variables that are empty or that only etcdctl reads.
- */
+/** Resolves the server's settings from flags, the environment, or the file that `raftctl login` writes. */
 
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";

@@ -1,9 +1,7 @@
 /**
  * The interface of a store, which both durable-raft and etcd implement.
  *
- * The commands of raftctl for keys, leases and locks follow etcdctl, and work with either server. For that they use
- * `Store`, at the end of this file. `Connection.run` passes them a `RaftStore` or an `EtcdStore`, depending on the
- * server that responds. The other types are the arguments and results of its methods.
+ * The commands of raftctl for keys, leases and locks follow etcdctl, and work with either server.
  */
 
 import type {
@@ -129,7 +127,6 @@ export interface ClusterStatus {
   readonly backup?: BackupAge | null | undefined;
   /** A message about the latest election, if the server knows its cause. */
   readonly leaderChange?: string | undefined;
-  /** The response of the server. */
   readonly response: unknown;
 }
 
@@ -144,7 +141,6 @@ export interface Store {
   count(span: Span, options?: EntriesOptions): Promise<number>;
   put(key: Uint8Array, value: Uint8Array, options?: PutOptions): Promise<PutResult>;
   txn<const Given extends Txn>(txn: Given, signal?: AbortSignal): Promise<TypedTxnResult<Given>>;
-  /** The maximum number of writes for `writeMany`. */
   readonly maxWrites: number;
   /** Makes writes in one request. In durable-raft each of them can fail alone, and in etcd they are one transaction. */
   writeMany(operations: readonly Operation[]): Promise<readonly (OperationResult | RaftError)[]>;

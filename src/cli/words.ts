@@ -2,9 +2,9 @@
  * Rewrites the parts of a command line that commander would misread.
  *
  * raftctl accepts the habits of etcdctl, and commander, its parser, does not know all of them. In etcdctl a switch, an
- * option without a value, can be written as `--prefix=true`. `main.ts` passes the words through `prepareWords`, which
- * respells that as `--prefix`. It also refuses or warns of lines whose misreading would do harm. In
- * `del a --prefix true`, for example, commander would take `true` for the end of a range.
+ * option without a value, can be written as `--prefix=true`. `prepareWords` respells that as `--prefix`. It also
+ * refuses or warns of lines whose misreading would do harm. In `del a --prefix true`, for example, commander would take
+ * `true` for the end of a range.
  */
 
 import type { Command, Option } from "commander";

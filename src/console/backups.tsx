@@ -1,8 +1,8 @@
 /**
  * The backups of a group: make one, and restore any state since the oldest.
  *
- * This view of the console lists the backups in the deployment's R2 bucket. Each row is a full copy of the group with
- * the changes that followed it, so the dialog can restore any time or revision in that span.
+ * Each row of the list is a full copy of the group with the changes that followed it, so the dialog can restore any
+ * time or revision in that span.
  */
 
 import type { VNode } from "preact";

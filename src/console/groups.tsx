@@ -1,8 +1,7 @@
 /**
- * All groups of the deployment: open, make and delete them.
+ * All groups of the deployment: open, create and delete them.
  *
- * This view of the console lists the groups a page at a time. For the groups on the page, it also asks all nodes for
- * their health. The filter searches the names of all groups, so it loads the whole list.
+ * The filter searches the names of all groups, so it loads the whole list.
  */
 
 import type { VNode } from "preact";

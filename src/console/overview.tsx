@@ -1,8 +1,8 @@
 /**
  * The first page: a group's nodes, health, keys and last backup, code to connect with, and its cost.
  *
- * An idle group has stopped its heartbeats so that its nodes can leave memory, and an open console must not keep it
- * awake. So the page stops polling the status of an idle group, and counts the keys only once.
+ * An open console must not keep an idle group awake. So the page stops polling the status of an idle group, and counts
+ * the keys only once.
  */
 
 import type { ComponentChildren, VNode } from "preact";

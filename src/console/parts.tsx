@@ -6,7 +6,6 @@ import { useUnsaved } from "./leaving.ts";
 import { messageOf } from "./problems.ts";
 import { type Runner, useWork, type Work } from "./work.ts";
 
-/** Shows the error, if any. */
 export function Problem({
   error,
   retry,

@@ -19,7 +19,6 @@ export interface Waiter {
   readonly token: number;
   /** The value that the client has supplied. */
   readonly label: string;
-  /** The time at which it joined the queue. */
   readonly since: Date | null;
 }
 

@@ -6,7 +6,6 @@ interface Row {
   readonly key: string;
   /** One for each column. The first one names the row. */
   readonly cells: readonly ComponentChildren[];
-  /** The buttons of the row. */
   readonly actions?: ComponentChildren;
   readonly kind?: string;
 }

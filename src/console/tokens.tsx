@@ -1,8 +1,8 @@
 /**
  * The tokens view: roles, groups, prefixes and quotas.
  *
- * An admin creates tokens here, changes their quotas, replaces their secrets and revokes them. The server returns a
- * secret only when it is created or replaced, so the page shows it once, in a notice above the list.
+ * The server returns a secret only when it is created or replaced, so the page shows it once, in a notice above the
+ * list.
  */
 
 import type { VNode } from "preact";

@@ -1,9 +1,8 @@
 /**
  * Describes how a Worker is wrapped for a local cluster, without a change to its code.
  *
- * A local cluster adds faults, a test clock or the rules of Cloudflare's network to a user's project.
  * `src/local/emulate.ts` generates an entry module that imports the project's Worker, the `Subject`, and exports
- * wrapped versions of its handlers and its classes. This file has the types and helpers that all those wrappers share.
+ * wrapped versions of its handlers and its classes.
  */
 
 import type { Env } from "../env.ts";
@@ -21,7 +20,6 @@ export interface Handlers<Environment = Env> {
   scheduled?(controller: ScheduledController, env: Environment, context: ExecutionContext): void | Promise<void>;
 }
 
-/** A default export. */
 type Exported = Handlers | (new (context: ExecutionContext, env: Env) => Entrypoint);
 
 interface Entrypoint {
@@ -39,7 +37,6 @@ export interface Subject {
    * the Worker.
    */
   readonly isShipped?: boolean;
-  /** Its cron triggers. */
   readonly crons?: readonly string[];
 }
 

@@ -1,8 +1,8 @@
 /**
  * Puts a network of its own between a node and its peers, which can lose, delay or repeat calls.
  *
- * A node reaches its peers through the binding of their class. The local cluster and the tests give it the result of
- * `networkOver` instead. That hands each call to their own function, which decides whether and when to deliver it.
+ * `networkOver` replaces the binding through which a node reaches its peers. It hands each call to a function, which
+ * decides whether and when to deliver it.
  */
 
 import type { Env } from "../env.ts";

@@ -2,8 +2,7 @@
  * Converts messages of etcd's API from and to JSON, as etcd's gateway does.
  *
  * etcd's HTTP API is a mapping of Protocol Buffers to JSON: bytes are base64, 64-bit numbers are strings, enums are
- * names, and fields with their default value are left out. The functions here apply those rules to any message type
- * from `messages.ts`. `method.ts` calls them for requests and responses, so the services can work with typed objects.
+ * names, and fields with their default value are left out.
  */
 
 import { jsonList } from "../api/respond.ts";

@@ -1,10 +1,8 @@
 /**
  * The messages of etcd's API, with etcd's names and field numbers, limited to the fields that are read or sent here.
  *
- * The store offers etcd's API, so that etcd's clients can use it. Each declaration gives the fields of one message as
- * `name: [number, type]` (`schema.ts`). The Worker reads and writes them as JSON (`message-json.ts`). The numbers are
- * for `raftctl`, which translates gRPC with the same declarations. `Received` and `Sent` derive the TypeScript type of
- * a message as it is read or written.
+ * Each declaration gives the fields of one message as `name: [number, type]` (`schema.ts`). The Worker reads and writes
+ * them as JSON (`message-json.ts`). The numbers are for `raftctl`, which translates gRPC with the same declarations.
  */
 
 import { type AnyMessageType, enumeration, lazy, message, type Received, repeated, type Sent } from "./schema.ts";

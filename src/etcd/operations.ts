@@ -1,9 +1,8 @@
 /**
  * Converts between messages of etcd's KV service and operations of the store.
  *
- * The store's operations are modelled on etcd's, so most fields map directly. The `read…` functions convert a request
- * of `services/kv.ts`. They also make the checks that etcd makes before it reads any key, with etcd's exact error
- * texts, because clients compare those. The other functions build etcd's responses from the store's results.
+ * The store's operations are modelled on etcd's, so most fields map directly. The `read…` functions also make the
+ * checks that etcd makes before it reads any key, with etcd's exact error texts, because clients compare those.
  */
 
 import { mapList } from "../bytes/lazy-list.ts";

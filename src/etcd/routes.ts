@@ -1,10 +1,9 @@
 /**
  * etcd's JSON gateway as a hono app: paths, methods, headers and error responses.
  *
- * etcd offers each gRPC method as `POST /v3/{service}/{method}` with a JSON body, which it calls its gateway. `app.ts`
- * mounts these routes so that etcd's HTTP clients work with a group of this store. `answer` looks the method up in
- * `methods.ts`, identifies the caller, and runs it. A unary method returns one JSON object. A streaming one returns
- * lines of JSON, or uses a WebSocket. Errors have etcd's form (`status.ts`).
+ * etcd offers each gRPC method as `POST /v3/{service}/{method}` with a JSON body, which it calls its gateway. A unary
+ * method returns one JSON object. A streaming one returns lines of JSON, or uses a WebSocket. Errors have etcd's form
+ * (`status.ts`).
  */
 
 import { Hono } from "hono";

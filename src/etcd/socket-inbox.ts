@@ -2,8 +2,8 @@
  * The requests that a client sends over a WebSocket.
  *
  * Frames arrive as events, whether or not the method is ready for the next request, and a Worker can't make the client
- * wait. So `streams.ts` puts them into this queue, and closes the socket if it overflows. The waiting frames count in
- * the isolate's memory budget.
+ * wait. So the frames are queued here, and the socket is closed if the queue overflows. The waiting frames count in the
+ * isolate's memory budget.
  */
 
 import { RequestMemory } from "../api/body/request-memory.ts";

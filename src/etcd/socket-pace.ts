@@ -2,8 +2,8 @@
  * Paces what the Worker sends over a WebSocket of its own.
  *
  * `WebSocket.send` never waits, so a watch could pile up any amount of data in the Worker for a client that does not
- * read. `streams.ts` therefore reports each message to `SocketPace`, which counts it in the isolate's memory budget,
- * and makes the sender wait while the part for such sockets is full.
+ * read. So `SocketPace` counts each message in the isolate's memory budget, and makes the sender wait while the part
+ * for such sockets is full.
  */
 
 import { isolate, smallBytes } from "../support/memory.ts";

@@ -1,9 +1,8 @@
 /**
  * Encodes the parts that the binary records of the key-value store share: fields, items, operations and transactions.
  *
- * The codecs of commands, results, queries and watches are built from these functions. The store's limits are not
- * checked when an operation is written, but when it is read. Commands stay in the log, and nodes of different releases
- * read the same bytes, so an existing encoding must never change.
+ * The store's limits are not checked when an operation is written, but when it is read. Commands stay in the log, and
+ * nodes of different releases read the same bytes, so an existing encoding must never change.
  */
 
 import { lazyList } from "../bytes/lazy-list.ts";

@@ -1,11 +1,9 @@
 /**
  * Encodes commands for the log.
  *
- * The Worker encodes the commands of clients, and the leader its own, such as timers. Every node decodes a command when
- * it applies the entry. A command begins with the version of the format, and a byte with its kind and four flags. The
- * flags announce optional fields: the origin (author and quota), an idempotency key, a limit for the result, and the
- * mark of a line, which is one command of a sequence such as a batch. The body follows. Old logs must stay readable, so
- * new kinds are only appended.
+ * A command begins with the version of the format, and a byte with its kind and four flags. The flags announce optional
+ * fields: the origin (author and quota), an idempotency key, a limit for the result, and the mark of a line. The body
+ * follows. Old logs must stay readable, so new kinds are only appended.
  */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";

@@ -1,5 +1,5 @@
 /**
- * Finds and renames the private keys that belong to a prefix, its companions.
+ * Finds and renames the companions of a prefix.
  *
  * The client keeps some data of its own below `_raft/`, such as the results of `once` and the counts of rate limits.
  * Their keys begin with a name that the application has chosen. If `shop/` is backed up, copied or moved, the private
@@ -24,7 +24,6 @@ export function companionPrefix(prefix: Uint8Array, root: KeyText = privateRoot)
   return bytesFromLatin1(root + escapedName(text));
 }
 
-/** The `companionPrefix` below each root. */
 export function companionPrefixes(prefix: Uint8Array): Uint8Array[] {
   return companionRoots.flatMap((root) => companionPrefix(prefix, root) ?? []);
 }

@@ -65,7 +65,7 @@ export function leaseJson(lease: LeaseId): { lease?: LeaseId } {
   return lease === noLease ? {} : { lease };
 }
 
-/** Converts an item to its JSON. Lists pass false for `withMetadata`, because they leave out the metadata. */
+/** Lists pass false for `withMetadata`, because they leave out the metadata. */
 export function itemJson(item: Item, withMetadata = true): ItemJson {
   const { key, value, valueBytes, contentType, lease } = item;
   const metadata = withMetadata ? parseMetadata(item.metadata, parseForJson) : undefined;
@@ -93,8 +93,8 @@ export function updateJson(update: Update | undefined): Pick<ItemJson, "updated_
 }
 
 /**
- * Parses an item's metadata. Returns undefined if it is empty or is not valid JSON, which is possible because the store
- * does not validate it.
+ * Returns undefined if the metadata is empty or is not valid JSON, which is possible because the store does not
+ * validate it.
  */
 export function parseMetadata(metadata: string, parse: (text: string) => unknown = JSON.parse): unknown {
   try {

@@ -30,7 +30,6 @@ export const idempotencyRings = 10;
  */
 export const repetitionWindowMs = 2 * 60 * 1000;
 
-/** The most items on a page of a list. */
 export const maxPageItems = 1000;
 /** The most bytes of values on a page of a list. It exceeds the largest value, so that every page has an item. */
 export const maxPageValueBytes = 4 * 1024 * 1024;
@@ -46,7 +45,6 @@ export const maxOperations = 128;
  * same command again.
  */
 export const maxReadKeys = 1_000_000;
-/** The most levels of nested transactions. */
 export const maxTxnDepth = 8;
 export const maxMetadataBytes = 1024;
 /** The most keys that one call reads. */
@@ -59,21 +57,16 @@ export const maxAnswerBytes = 32 * 1024 * 1024;
  */
 export const maxResponseBytes = 8 * 1024 * 1024;
 export const maxAuthorLength = 256;
-/** The most prefixes of a quota. */
 export const maxQuotaPrefixes = 64;
 /** etcd's longest TTL. */
 export const maxTtlMs = 9_000_000_000 * 1000;
-/**
- * A waiter is a caller's key in the queue of a lock, an election or a permit. Its lease can last this much longer than
- * its TTL, which is more than the time between two renewals.
- */
+/** A waiter's lease can last this much longer than its TTL, which is more than the time between two renewals. */
 export const waiterMarginMs = (ttlMs: number): number => Math.floor(ttlMs / 2);
 /**
  * The highest revision to which a restore can raise a group. Before rules 9, `raise` also moves the sequence of lease
  * ids, which begin at 2^52 and must stay below 2^53.
  */
 export const maxRaisedRevision = 4e15;
-/** The longest window of a rate limit. */
 export const maxWindowMs = 366 * 24 * 60 * 60 * 1000;
 /** The longest `LimitWindow.name`. It leaves room for the rest of a key. */
 export const maxLimitNameBytes = 1024;

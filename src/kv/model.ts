@@ -41,7 +41,6 @@ export interface Item extends Revisions {
   readonly update?: Update;
 }
 
-/** The time and the author of a change. */
 export interface Update {
   /**
    * The date of the change. If the query has set `inClusterTime`, this field holds cluster time instead, and must be
@@ -158,9 +157,8 @@ export const fingerprintBytes = 32;
 export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 
 /**
- * Acts on a waiter, which is a caller's key in the queue of a lock, an election or a permit. The span is the queue, and
- * `createRevision` identifies the key. Unless exactly one key of the span was created at that revision, the command is
- * refused as `key_not_found`.
+ * Acts on a waiter. The span is the queue, and `createRevision` identifies the key. Unless exactly one key of the span
+ * was created at that revision, the command is refused as `key_not_found`.
  *
  * `leave` and `giveUp` delete the key, and the other actions renew its lease. `renewOwn`, `addMargin` and `dropMargin`
  * are refused in the same way unless the lease is the key's own, so that they renew no other key. `addMargin` renews
@@ -246,7 +244,6 @@ export interface Quota {
   readonly maxBytes: number;
 }
 
-/** The author of a command, and its quota. */
 export interface Origin {
   readonly author: string;
   readonly quota: Quota | null;
@@ -301,10 +298,9 @@ export interface TxnResult {
   readonly results: readonly OperationResult[];
 }
 
-/** The units that a quota limits. */
 export type QuotaUnit = "keys" | "bytes" | "leases" | "sessions";
 
-/** The reason why a command or query was refused. A refused command has no effect. */
+/** A refused command has no effect. */
 export type StoreRefusal =
   /** The bytes are invalid or exceed a limit. */
   | { readonly reason: "malformed" }

@@ -1,10 +1,4 @@
-/**
- * Creates spans of keys, and operations with defaults.
- *
- * These helpers build the types of `model.ts`, so that a caller names only the fields that matter to it. A span is one
- * key or a range of keys, as in etcd. The later functions inspect a transaction, for example to find out whether it
- * only reads.
- */
+/** Creates spans of keys, and operations with defaults. */
 
 import { maxValueBytes } from "./limits.ts";
 import {
@@ -32,7 +26,6 @@ export function oneKey(key: Uint8Array): KeySpan {
   return { key, rangeEnd: null };
 }
 
-/** All keys that begin with `prefix`. */
 export function keysWithPrefix(prefix: Uint8Array): KeySpan {
   const end = prefixEnd(latin1FromBytes(prefix));
   return { key: prefix, rangeEnd: end === endOfKeys ? endless : bytesFromLatin1(end) };

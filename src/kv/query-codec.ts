@@ -1,10 +1,9 @@
 /**
  * Encodes queries and their answers.
  *
- * The Worker encodes a query, a node decodes it and encodes the answer, and the Worker decodes that. `query-model.ts`
- * explains the fields. Each record begins with the version of the format, and a byte with its position in `kinds` or
- * `statuses`. During a deploy the two sides can run different releases, so those lists only grow at their ends. A node
- * refuses a kind that it does not know as `malformed`.
+ * Each record begins with the version of the format, and a byte with its position in `kinds` or `statuses`. During a
+ * deploy the Worker and a node can run different releases, so those lists only grow at their ends. A node refuses a
+ * kind that it does not know as `malformed`.
  */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";

@@ -104,9 +104,9 @@ export interface HistoryQuery {
 }
 
 /**
- * Finds the position of a waiter in the queue of a lock, an election or a permit. The span is the queue. The answer is
- * a range without values, with the three newest keys that were created up to `createRevision`, the newest first. Its
- * `count` is the number of keys that were created before that revision.
+ * Finds the position of a waiter in its queue, which is the span. The answer is a range without values, with the three
+ * newest keys that were created up to `createRevision`, the newest first. Its `count` is the number of keys that were
+ * created before that revision.
  */
 export interface RankQuery extends KeySpan {
   readonly kind: "rank";

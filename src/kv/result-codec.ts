@@ -1,9 +1,9 @@
 /**
  * Encodes the results of commands, and refusals.
  *
- * A node encodes the result when it applies a command, and the Worker decodes it. The store also keeps these bytes
- * under the command's idempotency key, and returns them to a repetition, so an existing encoding must never change.
- * Each record begins with the version of the format, its position in `statuses`, and the store's revision.
+ * The store keeps these bytes under the command's idempotency key, and returns them to a repetition, so an existing
+ * encoding must never change. Each record begins with the version of the format, its position in `statuses`, and the
+ * store's revision.
  */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";

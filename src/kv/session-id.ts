@@ -15,7 +15,6 @@ export function sessionId(index: number, timeMs: number, author: string): string
   return author === "" ? numbers : `${numbers}-${ownerOf(author)}`;
 }
 
-/** Whether the author has opened this session. */
 export function isOwnedBy(author: string, id: string): boolean {
   return ownerIn(id) === ownerOf(author);
 }

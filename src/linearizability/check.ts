@@ -2,9 +2,8 @@
  * Checks each part of a history for linearizability, and finds a short counterexample.
  *
  * A history lists the requests and responses of concurrent clients, with their times. It is linearizable if some order
- * of its operations respects those times, and explains every response by a sequential `Model`. This is the entry point
- * of the checker, which `raftctl check` and the tests call. A "part" is a set of operations that shares no key with the
- * rest, and so can be checked alone.
+ * of its operations respects those times, and explains every response by a sequential `Model`. A "part" is a set of
+ * operations that shares no key with the rest, and so can be checked alone.
  */
 
 import { explain } from "./explain.ts";

@@ -6,7 +6,6 @@
  * that are there. The text form appears in counterexamples.
  */
 
-/** A condition for a write. */
 export type Condition =
   /** The newest revision of the key; 0 if it must be missing. */
   { readonly revision: number } | { readonly exists: boolean } | { readonly value: string | null };

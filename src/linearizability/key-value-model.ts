@@ -1,9 +1,8 @@
 /**
  * The model of the key-value store: values, rising revisions, conditions, lists and transactions.
  *
- * The linearizability checker tries orders of the recorded operations. For each one, it asks `step` whether the
- * operation could have had its response in the present state, and which states can follow. A response of null means
- * that the client got none. The revision of such a write is unknown, or "open", until a read returns it.
+ * A response of null means that the client got none. The revision of such a write is unknown, or "open", until a read
+ * returns it.
  *
  * A revision in a response also fixes the order of its operation, which `place` reports, so the search rarely has to
  * guess.
@@ -117,7 +116,6 @@ export const keyValueModel: Model<KeyValueState, KeyValueCall, KeyValueAnswer> =
   describeState,
 };
 
-/** Counts the sorted numbers below a limit. */
 function countBelow(sorted: readonly number[], limit: number): number {
   let [from, to] = [0, sorted.length];
   while (from < to) {
@@ -128,7 +126,6 @@ function countBelow(sorted: readonly number[], limit: number): number {
   return from;
 }
 
-/** The revision in a write's response. */
 function revisionOf(answer: KeyValueAnswer): number | undefined {
   return answer.kind === "written" || answer.kind === "transacted" ? answer.revision : undefined;
 }

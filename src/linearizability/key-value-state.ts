@@ -1,10 +1,9 @@
 /**
  * The state of a key-value store, as far as a history reveals it.
  *
- * This is the state of `key-value-model.ts`, against which the linearizability checker tries orders of operations. It
- * is immutable, because the search returns to earlier states. Suppose that a put times out between two writes with the
- * revisions 7 and 12. If it took effect there, its revision is unknown. So it stays "open", with 7 and 12 as its
- * bounds, until a read returns it.
+ * The state is immutable, because the search returns to earlier states. Suppose that a put times out between two writes
+ * with the revisions 7 and 12. If it took effect there, its revision is unknown. So it stays "open", with 7 and 12 as
+ * its bounds, until a read returns it.
  */
 
 /** A write of one or more keys. It stays in the state until later writes have replaced all of its keys. */

@@ -1,10 +1,4 @@
-/**
- * The model of locks: one holder at a time, and a token that rises with each acquisition.
- *
- * The linearizability checker tries orders of the recorded acquisitions and releases. For each one, it asks `step`
- * whether the operation could have had its response in the present state. A history in which two owners hold a lock at
- * once, or in which a fencing token does not rise, has no such order.
- */
+/** The model of locks: one holder at a time, and a token that rises with each acquisition. */
 
 import type { Model } from "./model.ts";
 

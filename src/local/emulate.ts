@@ -3,8 +3,7 @@
  *
  * `raftctl dev` and `durable-raft/testing` must be able to stop a node or delay its messages, but a deployed Worker
  * must contain no such code. So they run a generated entry module, which imports the project's own, and exports its
- * Worker and its node class in wrapped form. The host is the project that has the store's nodes, which may be a second
- * Worker.
+ * Worker and its node class in wrapped form.
  */
 
 import { resolve } from "node:path";

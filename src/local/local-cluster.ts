@@ -1,10 +1,8 @@
 /**
  * Runs a whole cluster in one workerd process: each node as an object, behind the Worker that serves the API.
  *
- * `raftctl dev`, `npm start` and `durable-raft/testing` all start their cluster here, from a `Project` that has been
- * read from a Wrangler configuration. This file adds the variables for one machine, locks the folder of the state, and
- * starts the Workers in Miniflare. A project can consist of several Workers. The one that has the store's nodes is
- * called the host, and need not be the main one.
+ * A project can consist of several Workers. The one that has the store's nodes is called the host, and need not be the
+ * main one.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

@@ -2,7 +2,6 @@
 
 import type { NodeStatus } from "../protocol/calls.ts";
 
-/** A node's new role. */
 export interface RoleChange {
   readonly event: "role";
   readonly group: string;
@@ -11,7 +10,6 @@ export interface RoleChange {
   readonly term: number;
 }
 
-/** Returns the role change in a log line; undefined for other lines. */
 export function parseRoleChange(line: string): RoleChange | undefined {
   if (!line.startsWith("{")) return undefined;
   try {

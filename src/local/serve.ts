@@ -1,9 +1,7 @@
 /**
  * Runs a local cluster in a terminal until Ctrl-C: the body of `npm start` and `raftctl dev`.
  *
- * It prepares the folder of the state, starts the cluster, and prints its address with commands to try. From then on it
- * prints each change of the leader, and lets the digit keys stop and start nodes. If the Worker is the user's own, a
- * change of its files rebuilds it, and restarts the cluster with the same data.
+ * If the Worker is the user's own, a change of its files rebuilds it, and restarts the cluster with the same data.
  */
 
 import { mkdirSync, openSync, writeSync } from "node:fs";

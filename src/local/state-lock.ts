@@ -3,10 +3,8 @@
 import { mkdirSync } from "node:fs";
 import type * as Sqlite from "node:sqlite";
 
-/** The locked file. */
 export const lockName = "lock.sqlite";
 
-/** Another process uses the folder. */
 export class StateInUseError extends Error {
   override readonly name = "StateInUseError";
 }

@@ -1,10 +1,10 @@
 /**
  * Moves the clocks of a test's Workers together, and carries them over a restart.
  *
- * This implements `advance` of `durable-raft/testing`. The main Worker and the one with the store's nodes each have a
- * clock that runs ahead of the real one by an offset, which a control route raises. A long advance is made in several
- * jumps, which stop at the timers of replicated objects. The offsets are in the Workers' memory, so this class saves
- * them before a restart, and puts them into the new bundles.
+ * The main Worker and the one with the store's nodes each have a clock that runs ahead of the real one by an offset,
+ * which a control route raises. A long advance is made in several jumps, which stop at the timers of replicated
+ * objects. The offsets are in the Workers' memory, so this class saves them before a restart, and puts them into the
+ * new bundles.
  */
 
 import { type ClockState, stateGlobal } from "../emulator/clock/state.ts";

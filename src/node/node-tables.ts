@@ -1,12 +1,11 @@
 /**
  * The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing.
  *
- * All objects of the binding have the same class, and any call creates one, even a mere question to a wrong name.
- * `NodeLifecycle` uses this class to find out what an object contains, without creating tables in an empty one.
+ * All objects of the binding have the same class, and any call creates one, even a mere question to a wrong name. So
+ * this class finds out what an object contains, without creating tables in an empty one.
  *
  * A deletion leaves a mark, because an empty object would begin the group again at its next call. The mark has the
- * group's epoch, a number that tells it from later groups of the same name. The object also keeps the location hint
- * with which it was created, because it never moves.
+ * group's epoch. The object also keeps the location hint with which it was created, because it never moves.
  */
 
 import { epochOf, type StartRequest } from "../protocol/membership.ts";

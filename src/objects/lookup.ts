@@ -1,12 +1,11 @@
 /**
  * Finds a class, its objects and their backups, without creating an object.
  *
- * The routes of `/v1/objects` use these functions. Any command to a name would create that object, so they first read
- * the class's "registry" in the R2 bucket of the backups, in which objects register themselves.
+ * Any command to a name would create that object, so these functions first read the class's registry.
  *
  * Several deployments can share a bucket, each with a registry of its own. The others are the class's "relatives", and
  * those that backed it up earlier are its "predecessors". Their objects are found too, so that an operator can restore
- * them here. The "plan" is the setting that says which classes are backed up.
+ * them here.
  */
 
 import { plansClass } from "../cluster/base/backup-plan.ts";

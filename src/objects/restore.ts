@@ -1,12 +1,11 @@
 /**
  * Restores one replicated object from its backups.
  *
- * The route `POST /v1/objects/:class/restore` first calls `chooseBackup`, and then `restoreBackup`. That saves the
- * present state as a backup with the reason `before_restore`, so that the operator can undo the restore. A restore can
- * be interrupted and repeated, and must then keep that first backup.
+ * A restore first saves the present state as a backup with the reason `before_restore`, so that the operator can undo
+ * the restore. A restore can be interrupted and repeated, and must then keep that first backup.
  *
- * Each deployment that shares the bucket has its own "registry" of objects and backups. An object can also be restored
- * from a "predecessor", an earlier deployment, and is then said to have "inherited" its data.
+ * An object can also be restored from a "predecessor", an earlier deployment, and is then said to have "inherited" its
+ * data.
  */
 
 import { ignoringLock } from "../support/bucket-calls.ts";

@@ -1,10 +1,10 @@
 /**
  * Backs up the changed objects and state machines of the plan's classes when the Worker's cron trigger fires.
  *
- * The "plan" is the setting that says which classes are backed up. A Worker can't list the objects of a class, so each
- * changed object puts a "notice" into the R2 bucket. A trigger lists the notices and the stored failures of earlier
- * backups, and works through them in several concurrent "lanes", until none is left or its time is up. It also checks a
- * part of the older backups, in case they were deleted from the bucket (docs/internals/object-backups.md).
+ * A Worker can't list the objects of a class, so each changed object puts a notice into the R2 bucket. A trigger lists
+ * the notices and the stored failures of earlier backups, and works through them in several concurrent "lanes", until
+ * none is left or its time is up. It also checks a part of the older backups, in case they were deleted from the bucket
+ * (docs/internals/object-backups.md).
  */
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";

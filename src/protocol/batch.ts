@@ -2,8 +2,7 @@
  * Limits and results of command batches between the Worker and the leader.
  *
  * A batch is one request with many commands of one caller (`internalPath.proposeAll`). Each command becomes a log entry
- * of its own, and can succeed or be refused by itself. So the response has one outcome for each, which the node encodes
- * and the Worker decodes here.
+ * of its own, and can succeed or be refused by itself. So the response has one outcome for each.
  */
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";

@@ -11,7 +11,6 @@ import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
 import { decodeParts, encodeParts } from "../bytes/parts.ts";
 import { decodeOutcome, encodeOutcome } from "./batch.ts";
 
-/** The most calls in a bundle. */
 export const maxBundledCalls = 1000;
 
 /** A write, or a linearizable read. */

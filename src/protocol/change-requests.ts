@@ -1,9 +1,7 @@
 /**
  * Parses the bodies of the calls `members` and `transfer`, and returns a message that names the field for invalid ones.
  *
- * With `members`, an operator changes the members of a group, its settings, or its marks, which are values that the
- * Worker records for all nodes. With `transfer`, the leadership moves to another voter. These functions check only the
- * form of a body. The leader decides whether the change is possible.
+ * These functions check only the form of a body. The leader decides whether the change is possible.
  */
 
 import { fieldsIn, isCount, isObject, parseJson } from "../bytes/json.ts";

@@ -3,7 +3,6 @@
  *
  * An export is the node's ordinary snapshot, which the Worker fetches in numbered pages. A restore sends those pages
  * back: the node stages them beside its tables, and installs them once it is the only member of its group.
- * `src/machines` makes these calls, and `ExportCalls` answers them.
  */
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";

@@ -1,10 +1,8 @@
 /**
  * The calls to the monitor, which remembers the health of all groups, and the usage that nodes count.
  *
- * To report the health of a deployment, the Worker makes a survey: it asks the nodes of its groups for their status.
- * Asking every idle group each time would be expensive. So it stores the reports in the monitor, and an idle node sends
- * the monitor a notice when it wakes. The monitor also sums the counts of the API's requests, and keeps the log lines
- * of failed and slow ones. `MonitorStore` answers these calls.
+ * A survey asks the nodes of the groups for their status. Asking every idle group each time would be expensive. So the
+ * Worker stores the reports in the monitor, and an idle node sends the monitor a notice when it wakes.
  */
 
 /**

@@ -3,8 +3,7 @@
  * 2026-12).
  *
  * A call to a node can fail because the account or the request has reached a limit of the platform. That looks like an
- * unreachable node, but neither another node nor an election would help. So the Worker's routing and a node's crash
- * history check the text of such errors here.
+ * unreachable node, but neither another node nor an election would help.
  */
 
 export interface PlatformRefusal {

@@ -3,7 +3,7 @@
  *
  * In a quorum read, the Worker sends a query to the voters instead of the leader, so that an idle group need not wake.
  * A voter answers only if it has applied its whole log. If a majority returns the same bytes, that result includes
- * every committed write. The Worker's side is `QuorumRead`, and the node's is `ClientRequests.queryAsVoter`.
+ * every committed write.
  */
 
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";

@@ -89,7 +89,6 @@ export const storagesHeader = "x-raft-storages";
 /** Request for a stream or a WebSocket: the id of the client's token, for `internalPath.disconnect`. */
 export const callerHeader = "x-raft-caller";
 
-/** The operations of a node that a stream uses. */
 export interface StreamNode {
   /** Whether the node has refused a command of a repeatable stream, and therefore refuses all later ones. */
   readonly isStopped: boolean;

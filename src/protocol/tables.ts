@@ -1,7 +1,7 @@
 /**
  * The call with which an operator's tools read the tables of one node.
  *
- * It names tables and columns, and carries no SQL. `src/objects/tables` makes it, and `readTables` answers it.
+ * It names tables and columns, and carries no SQL.
  */
 
 import { ByteReader, ByteWriter } from "../bytes/records.ts";

@@ -8,7 +8,6 @@ export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
 
-/** Throws an `InvariantError` unless the condition holds. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }

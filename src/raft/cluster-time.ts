@@ -5,9 +5,8 @@
  * clock. The leader instead writes a time into each entry, the entry's stamp. That can't simply be the wall clock: no
  * client can renew a lease while the group has no leader, so an outage would end all leases.
  *
- * `Raft` owns one `ClusterTime`, and its roles tell it when the node leads, follows or is quiescent (idle, without
- * heartbeats or election timers). The margin is `RaftOptions.clockMarginMs`, by which a lease ends later than its time.
- * The next timer is the earliest time at which the state machine has something to do.
+ * The margin is `RaftOptions.clockMarginMs`, by which a lease ends later than its time. The next timer is the earliest
+ * time at which the state machine has something to do.
  */
 
 import type { NodeId } from "./entry.ts";

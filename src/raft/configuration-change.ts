@@ -6,7 +6,6 @@ import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup }
 /** The change that leaves a joint configuration. */
 export const leaveJoint: ConfigurationChange = { changes: [], transition: "auto" };
 
-/** Why a change is refused. */
 export type ChangeRefusal =
   /** The group is in a joint configuration and has to leave it first. */
   | "joint_configuration"

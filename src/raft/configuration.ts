@@ -29,7 +29,6 @@ export interface Configuration {
  */
 export const wholeGroup = "";
 
-/** Returns a configuration that is not joint. */
 export function simpleConfiguration(voters: readonly NodeId[], learners: readonly NodeId[] = []): Configuration {
   return { voters, outgoing: [], learners, learnersNext: [], autoLeave: false, promoting: [], attributes: {} };
 }

@@ -1,10 +1,8 @@
 /**
  * The follower: replicates the leader's log, and starts an election when it does not hear from a leader.
  *
- * Beyond the Raft paper, a follower asks its leader for the index that a read must wait for, and can be quiescent: when
- * the leader of an idle group proposes it, the follower stops its election timer, so that its Durable Object can leave
- * memory. The leader numbers its heartbeats in rounds, by which the follower tells a delayed message from one that
- * wakes it. A node gets a new object of this class whenever it becomes a follower, or enters a later term as one.
+ * The leader's rounds let a quiescent follower distinguish a delayed message from one that wakes it. A node gets a new
+ * object of this class whenever it becomes a follower, or enters a later term as one.
  */
 
 import type { Core } from "./core.ts";
@@ -87,7 +85,6 @@ export class Follower implements Role {
     this.deadlineMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Becomes active and restarts the election timer. */
   wake(nowMs: number): void {
     if (this.quiescent) this.raft.clusterTime.pause(nowMs);
     this.quiescedInRound = null;

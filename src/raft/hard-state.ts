@@ -1,9 +1,8 @@
 /**
  * Tracks the hard state: the term, the vote, and the promise not to vote.
  *
- * The hard state is what a node must have stored before it replies to a peer, apart from its log. The promise serves
- * lease reads: a follower does not vote for some time after each heartbeat, and must keep to that after a restart.
- * `Raft.ready` passes each change to the host with `takeUnsaved`.
+ * The promise serves lease reads: a follower does not vote for some time after each heartbeat, and must keep to that
+ * after a restart.
  */
 
 import { assert } from "./assert.ts";

@@ -1,9 +1,8 @@
 /**
  * Checks whether a follower is up to date, while it has subscribers.
  *
- * A subscriber is a client with an open stream of changes, such as a watch. It can't tell a quiet group from a node
- * that no longer learns of commits. So the node needs a regular proof, and disconnects its subscribers without one
- * (`Raft.isInTouch`).
+ * A subscriber can't tell a quiet group from a node that no longer learns of commits. So the node needs a regular
+ * proof, and disconnects its subscribers without one (`Raft.isInTouch`).
  */
 
 import type { Core } from "./core.ts";

@@ -2,8 +2,7 @@
  * The leader's lease: the time until which a majority has promised not to vote (thesis, section 6.4.1).
  *
  * With `RaftOptions.leaseReads`, each heartbeat asks the followers not to vote for an election timeout. While a
- * majority keeps that promise, no other leader can be elected, so `Leader` answers reads without asking its peers. A
- * round is one numbered heartbeat to all peers. This lease is unrelated to the leases of keys.
+ * majority keeps that promise, no other leader can be elected, so `Leader` answers reads without asking its peers.
  */
 
 import type { Configuration } from "./configuration.ts";
@@ -57,7 +56,6 @@ export class Lease {
     if (this.starts.length > maxRounds) this.starts.shift();
   }
 
-  /** Records a reply to a heartbeat. */
   acknowledged(peer: NodeId, round: number): void {
     if (!this.isRequested || round < this.firstRound) return;
     this.promised.set(peer, Math.max(round, this.promised.get(peer) ?? 0));

@@ -3,8 +3,7 @@
  *
  * The core does no I/O, so `RaftLog` only keeps the latest entries in memory, and reads older ones through the host's
  * `LogReader`. It writes nothing: `Raft.ready` takes the unsaved and the committed entries from it, and passes them to
- * the host. An entry's stamp is the cluster time at which the leader created it. Its rules are the version of the state
- * machine's behaviour by which it is applied.
+ * the host.
  */
 
 import { assert } from "./assert.ts";
@@ -268,7 +267,6 @@ export class RaftLog {
     return !(this.isHeld && this.isGroupHeld && this.unappliedChanges(this.lastIndex).length === 1);
   }
 
-  /** Whether a committed configuration change is not applied yet. */
   get hasUnappliedChange(): boolean {
     return this.committedChange > this.applied;
   }

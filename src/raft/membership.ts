@@ -1,9 +1,4 @@
-/**
- * Tracks the configuration in effect.
- *
- * The configuration lists the group's voters and learners. `Raft` passes each applied change to this class, and asks it
- * in `ready` whether there is a new configuration to store.
- */
+/** Tracks the configuration in effect. */
 
 import { assert } from "./assert.ts";
 import { changeConfiguration } from "./configuration-change.ts";

@@ -1,10 +1,8 @@
 /**
  * The messages between nodes, where requests and replies are separate one-way messages.
  *
- * They are those of the Raft paper, with a few additions. A heartbeat is a message of its own. The leader numbers its
- * heartbeats in rounds, and replies repeat the number, so that the leader knows when a majority last followed it. A
- * heartbeat also carries the cluster time, which is the group's own clock, and can ask an idle follower to become
- * quiescent, which stops its election timer.
+ * They are those of the Raft paper, with a few additions. A heartbeat is a message of its own. Replies repeat the
+ * number of the leader's round, so that the leader knows when a majority last followed it.
  */
 
 import type { Configuration } from "./configuration.ts";
@@ -160,7 +158,6 @@ export function mayLeaveEarly(message: Message): boolean {
   return message.type === "appendEntries" || message.type === "heartbeat";
 }
 
-/** Whether the message replies to another one. */
 export function isReply({ type }: Message): boolean {
   return type === "voteReply" || type === "appendReply" || type === "heartbeatReply" || type === "readIndexReply";
 }

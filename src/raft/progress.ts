@@ -1,9 +1,8 @@
 /**
  * Tracks what the leader knows of one peer: its log and the messages in flight.
  *
- * The leader has one `Progress` for each peer. It is the paper's `nextIndex` and `matchIndex`, with flow control:
- * appends are pipelined up to a window of unacknowledged messages and bytes. `Replication` reads it to decide what to
- * send, and `Leader` reports each reply to it. A round is one of the leader's numbered heartbeats to all peers.
+ * `Progress` is the paper's `nextIndex` and `matchIndex`, with flow control: appends are pipelined up to a window of
+ * unacknowledged messages and bytes.
  */
 
 import { assert } from "./assert.ts";

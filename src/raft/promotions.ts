@@ -2,8 +2,7 @@
  * Decides when learners have caught up and can become voters.
  *
  * A new member is usually added as a learner, because as a voter it would delay commits until it has the log. The
- * configuration lists such learners in `promoting`. `Leader` reports each of their replies here, and proposes the
- * change that makes them voters.
+ * configuration lists such learners in `promoting`.
  */
 
 import type { Configuration } from "./configuration.ts";

@@ -4,8 +4,7 @@
  * Heartbeats keep every node's Durable Object in memory and are billed, even if no client uses the group. So after some
  * time without a request, the leader proposes quiescence in its heartbeats. A follower that has the whole log then
  * stops its election timer and says so in its reply. When all peers that still respond have done so, the leader stops
- * its heartbeats, and the objects can leave memory. The next request wakes the group. `Leader` owns this state, and a
- * round is one of its numbered heartbeats to all peers.
+ * its heartbeats, and the objects can leave memory.
  *
  * Some faults keep a group awake. If a voter's calls arrive, but its entries or responses are lost, it keeps asking for
  * votes, because it would otherwise stay behind after the fault. Its group costs as much as an active one until the

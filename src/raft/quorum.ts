@@ -8,7 +8,6 @@ export type VoteResult = "won" | "lost" | "pending";
 /** Each of the two sets needs a majority of its own. */
 type Voters = Pick<Configuration, "voters" | "outgoing">;
 
-/** Returns how many of `count` voters are a majority. */
 export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }

@@ -23,8 +23,8 @@ interface Round {
 const maxRounds = 64;
 
 /**
- * The leader numbers its rounds of heartbeats, and replies repeat the number. So a delayed reply cannot confirm a later
- * round. A round confirms the reads that arrived before it started; all others wait for the next.
+ * Replies repeat the number of their round, so a delayed reply cannot confirm a later round. A round confirms the reads
+ * that arrived before it started; all others wait for the next.
  */
 export class ReadIndexQueue {
   /** The latest round; the first one is 1. */
@@ -36,7 +36,6 @@ export class ReadIndexQueue {
     this.waiting.push(read);
   }
 
-  /** Whether any read waits. */
   get pending(): boolean {
     return this.waiting.length > 0 || this.started.some((round) => round.reads.length > 0);
   }

@@ -17,7 +17,6 @@ export interface Role {
   refusesVote(candidate: NodeId, nowMs: number): boolean;
   /** Called when this node refuses a peer its vote. The peer has no leader and cannot win. */
   onVoteRefused(peer: NodeId, nowMs: number): void;
-  /** Handles the deadline. */
   expire(nowMs: number): void;
   /** Handles a message of the current term. `VoteHandler` replies to vote requests. */
   step(message: Message, nowMs: number): void;

@@ -1,9 +1,8 @@
 /**
  * Measures how long a peer takes to reply.
  *
- * The leader keeps one `RoundTrips` for each peer, and adds the time of each heartbeat's reply. `ElectionTiming`
- * derives the election timeout from the slowest voter's 99th percentile, and the leader sends it with its heartbeats.
- * So on a slow network the leader sends fewer heartbeats, and stays the leader.
+ * `ElectionTiming` derives the election timeout from the slowest voter's 99th percentile, and the leader sends it with
+ * its heartbeats. So on a slow network the leader sends fewer heartbeats, and stays the leader.
  */
 
 const sampleCount = 256;

@@ -1,9 +1,4 @@
-/**
- * Tracks the size and the age of a leader's uncommitted entries.
- *
- * `Leader` refuses further commands while too many bytes wait for a majority. It also passes the oldest entry's stamp,
- * which is the cluster time at its creation, to `ClusterTime`.
- */
+/** Tracks the size and the age of a leader's uncommitted entries. */
 
 import { entryBytes, type Entry } from "./entry.ts";
 

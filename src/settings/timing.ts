@@ -2,8 +2,7 @@
  * The timing of a group: a built-in profile, or a table of `RAFT_TIMINGS`.
  *
  * Nodes on several continents need much longer heartbeats and timeouts than nodes on one laptop. `RAFT_PROFILE` selects
- * one set of them, and `readTiming` validates it for the Worker and the nodes. A timing also says when an idle group
- * becomes quiescent, which means that it stops its heartbeats so that its objects can leave memory.
+ * one set of them, and `readTiming` validates it for the Worker and the nodes.
  */
 
 import { isObject } from "../bytes/json.ts";
@@ -211,7 +210,6 @@ function readLease(
   return leaseReads === true ? { leaseReads, maxClockDriftMs: drift } : {};
 }
 
-/** Reads an optional number of a timing. */
 function optional<Name extends string>(
   path: string,
   name: Name,

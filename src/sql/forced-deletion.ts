@@ -1,9 +1,8 @@
 /**
  * Deletes rows without the actions of foreign keys, which no pragma can switch off within a transaction.
  *
- * To drop a table, SQLite deletes its rows and runs the actions of the foreign keys that refer to them, such as
- * `ON DELETE SET NULL`. Such an action can fail, but a node must still be able to replace its tables by a snapshot.
- * `dropDefinitions` falls back on this module then.
+ * To drop a table, SQLite deletes its rows and runs the actions of the foreign keys that refer to them, such as `ON
+ * DELETE SET NULL`. Such an action can fail, but a node must still be able to replace its tables by a snapshot.
  */
 
 import type { Sql } from "./sql.ts";

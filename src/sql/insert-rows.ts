@@ -2,8 +2,6 @@
  * Inserts many rows with few statements.
  *
  * One statement with many rows is faster than one for each row, but a statement may have only 100 parameters.
- * `insertRows` divides the rows accordingly. `AppendedRows` lets the key-value store collect the rows of several
- * commands for it.
  */
 
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "./sql.ts";

@@ -2,9 +2,8 @@
  * Reads the rows of a table from one key to another, a few at a time.
  *
  * When an object is exported, or moves between a plain and a replicated class, its tables are copied in pages, each
- * with the rows of one range of keys (`replicated/transfer`). Rows can be huge, so their sizes are measured in SQL
- * before any is read. A range excludes its first key (`after`) and includes its last (`upTo`), and null leaves that end
- * open.
+ * with the rows of one range of keys. Rows can be huge, so their sizes are measured in SQL before any is read. A range
+ * excludes its first key (`after`) and includes its last (`upTo`), and null leaves that end open.
  */
 
 import { compareKey, quoted, type TableShape } from "./table-shape.ts";

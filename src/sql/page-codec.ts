@@ -2,9 +2,8 @@
  * Encodes rows of tables as the pages of a snapshot.
  *
  * A node sends its tables to a peer in pages, each with blocks of rows from one or more tables. Every value has a tag
- * for its type, so that large integers and invalid UTF-8 arrive unchanged (`Exact`). `SqlSnapshots` writes and reads
- * the pages, and nodes of different releases exchange them. The copies of an object's tables (`replicated/transfer`)
- * use the same encoding.
+ * for its type, so that large integers and invalid UTF-8 arrive unchanged (`Exact`). Nodes of different releases
+ * exchange the pages. The copies of an object's tables use the same encoding.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";

@@ -4,7 +4,7 @@
  * The library must know what a user's SQL does before it runs: a read needs no replication, a write must be captured,
  * and a definition (`CREATE`, `ALTER`, `DROP`) follows stricter rules. This file decides that from the tokens, without
  * a full parser. It also finds SQL that "varies", which means that it could give another result on another node, as
- * `random()` does. `ClassSql` calls `readStatements` for each `exec()`.
+ * `random()` does.
  */
 
 import { isOwnName } from "./own-names.ts";

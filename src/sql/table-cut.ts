@@ -4,7 +4,7 @@
  * A snapshot or an export is sent in many pages, and commands go on changing the table in between. Copying the table
  * first would double its size. So a cut copies on write: triggers save a row into a side table before its first change,
  * and a read merges those saved rows with the unchanged ones. The cursor is a further table, with the key up to which
- * the receiver has the rows. `SqlSnapshots` opens one cut for each table.
+ * the receiver has the rows.
  */
 
 import { type Exact, insertExact, joined, maxValues, readExact } from "./exact.ts";
@@ -40,10 +40,9 @@ const maxRows = 1024;
 const pageBytes = 4096;
 
 /**
- * Before a row is first changed, triggers save it into a side table. So any statement may write to the table, and the
- * cut stays complete. A row that is inserted after the cut was opened is marked as absent in the side table. Rows up to
- * the cursor were already read, and are no longer saved. While no cut is open there are no triggers, so writes cost
- * nothing extra.
+ * Any statement may write to the table, and the cut stays complete. A row that is inserted after the cut was opened is
+ * marked as absent in the side table. Rows up to the cursor were already read, and are no longer saved. While no cut is
+ * open there are no triggers, so writes cost nothing extra.
  *
  * SQLite applies the conflict clause of the statement that fires a trigger to the statements of the trigger (its
  * documentation of `CREATE TRIGGER`). So the triggers check before they write, instead of using a conflict clause of

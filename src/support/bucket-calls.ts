@@ -1,9 +1,8 @@
 /**
  * Calls R2, and retries its temporary errors.
  *
- * Backups and restores use these functions for the bucket of the backups. An operator can put a bucket lock on it,
- * which is a rule of R2 that refuses to overwrite or delete keys for some time. So they also tell that refusal from a
- * failure.
+ * A bucket lock is a rule of R2 that refuses to overwrite or delete keys for some time. An operator can put one on the
+ * bucket of the backups, so these functions tell that refusal from a failure.
  */
 
 import { Backoff, pause } from "./time.ts";

@@ -1,8 +1,7 @@
 /**
  * Estimates the distances between callers and nodes from their places on the globe.
  *
- * A caller's place comes from the `cf` of its request, and a node's from its location hint. The Worker uses the
- * distances to call the nearest node first, and a leader to find the voter that is nearest to its callers.
+ * A caller's place comes from the `cf` of its request, and a node's from its location hint.
  */
 
 /** Longitude and latitude. */

@@ -1,8 +1,7 @@
 /**
  * Reads from the id of a group whether it was recovered.
  *
- * A recovery makes a new group from one surviving node, and can lose writes. So the health report and `raftctl recover`
- * need to know whether a group has had one.
+ * A recovery makes a new group from one surviving node, and can lose writes.
  */
 
 /**

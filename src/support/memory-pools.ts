@@ -2,10 +2,9 @@
  * Declares the pools that divide an isolate's budget of memory.
  *
  * The Worker and any number of nodes can run in one isolate, and the platform resets them all if they exceed its
- * memory. So work that needs much memory first takes a share, which is a reserved number of bytes, from the pool for
- * its kind (`MemoryBudget`). With separate pools, one kind of work can't take the memory of all others. A pool's policy
- * says what happens when it is full: new work waits, it is refused, or the owners shrink what they keep.
- * docs/internals/memory.md explains the rules.
+ * memory. So work that needs much memory first takes a share from the pool for its kind (`MemoryBudget`). With separate
+ * pools, one kind of work can't take the memory of all others. A pool's policy says what happens when it is full: new
+ * work waits, it is refused, or the owners shrink what they keep. docs/internals/memory.md explains the rules.
  */
 
 /** An isolate has 128 MB. The rest is for code, garbage, and the fixed part of each node. */

@@ -3,15 +3,13 @@
  *
  * An isolate has 128 MB, and the platform resets it with all its requests and objects if they exceed that. JavaScript
  * can't ask how much is in use. So code estimates what a piece of work will take, and first reserves a share of that
- * size. Each share belongs to the pool of its use, such as `bodies` or `answers` (`memory-pools.ts`). The platform can
- * end a request without running its cleanup, so a share lapses unless its owner renews it. `withShare` takes, renews
- * and releases a share for one piece of work.
+ * size. Each share belongs to the pool of its use, such as `bodies` or `answers` (`memory-pools.ts`).
  *
  * docs/internals/memory.md has the rules, and the large items that are not counted. These small ones are not counted
- * either: the fixed part of a node's WebSockets, the descriptions of a
- * class's tables, 8 MiB of recent reads of wrapped classes and about 4 MiB for their ids, the leaders of up to 10,000
- * groups at 2 kB each, about 4 MiB of the rights of etcd's users, up to 64 kB for an unread watch over server-sent
- * events, and the few responses that wait in a stream of etcd's API.
+ * either: the fixed part of a node's WebSockets, the descriptions of a class's tables, 8 MiB of recent reads of wrapped
+ * classes and about 4 MiB for their ids, the leaders of up to 10,000 groups at 2 kB each, about 4 MiB of the rights of
+ * etcd's users, up to 64 kB for an unread watch over server-sent events, and the few responses that wait in a stream of
+ * etcd's API.
  */
 
 import { budgetMiB, type MemoryUse, type PoolRule, poolRules } from "./memory-pools.ts";

@@ -2,8 +2,7 @@
  * Sends pings, which report the client's progress to the node and detect a lost connection.
  *
  * A node can't see how much of a WebSocket's data its client has read, and stops sending after 1 MiB without an
- * acknowledgement. The client's pings serve as those acknowledgements. `socket.ts` and `durable-raft/live` create a
- * `Pinger` for each connection, and report to it when a message arrives and when the program has read it.
+ * acknowledgement. The client's pings serve as those acknowledgements.
  */
 
 /** An idle connection gets a `ping` at this interval. */

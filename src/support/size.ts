@@ -3,8 +3,8 @@
  *
  * A call over RPC, through the binding or to a replicated object, brings JavaScript values instead of a body with a
  * length. Their memory can be far more than their encoded length, for example in a list of empty objects. So `measure`
- * walks through an argument, and estimates both. Its callers reserve that memory or refuse the call. The walk stops at
- * the limits in `maxArgument`, so a huge argument can't block the isolate.
+ * walks through an argument, and estimates both. The walk stops at the limits in `maxArgument`, so a huge argument
+ * can't block the isolate.
  */
 
 /** The bytes that are counted for each value or member, without its content. */

@@ -1,10 +1,4 @@
-/**
- * Records the caller of a request and its actions, for its route, its error and the audit log.
- *
- * A request is authorized once, by the middleware in `base-app.ts` or, for etcd's API, by `etcd/routes.ts`. Both store
- * the caller's rights here with `setCaller`. Routes and the error handler get them with `callerOf`. The module also
- * decides which requests count as administration, and writes their lines of the audit log.
- */
+/** Records the caller of a request and its actions, for its route, its error and the audit log. */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
@@ -72,7 +66,6 @@ export function mayUseGroup(request: Request, group: string): boolean {
 
 const writes = new WeakMap<Request, SentWrites>();
 
-/** The writes that were sent for a request. */
 export function writesOf(request: Request): SentWrites {
   const sent = writes.get(request) ?? new SentWrites(showsEffect);
   writes.set(request, sent);

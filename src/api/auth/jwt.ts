@@ -1,10 +1,8 @@
 /**
  * Authorizes callers by JSON Web Tokens of an identity provider, such as Cloudflare Access.
  *
- * `Authorizer` in `auth.ts` calls `authorizeJwt` if a request has such a token and the deployment has the setting
- * `RAFT_JWT`. The token identifies its holder, but grants no rights in this store by itself. So the setting has a list
- * of rules, such as "if the claim `groups` contains `ops`, the role is `admin`". `jwt-verifier.ts` checks the
- * signature. This module finds the first rule that matches, and derives a name for the holder.
+ * The token identifies its holder, but grants no rights in this store by itself. So the setting `RAFT_JWT` has a list
+ * of rules, such as "if the claim `groups` contains `ops`, the role is `admin`".
  */
 
 import type { JWTPayload } from "jose";

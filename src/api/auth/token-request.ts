@@ -1,8 +1,7 @@
 /**
  * Reads and shows the rights of a token in JSON.
  *
- * The routes of `/v1/tokens` use it for their bodies and responses, and `jwt.ts` for the rights in a rule of
- * `RAFT_JWT`. Rights are a role, the groups and key prefixes that the token may use, an expiry and quotas.
+ * Rights are a role, the groups and key prefixes that the token may use, an expiry and quotas.
  */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";

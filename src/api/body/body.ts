@@ -1,10 +1,10 @@
 /**
  * Reads the bodies of requests up to a limit.
  *
- * The routes call `readBody` for a value, and `body-text.ts` builds on it for JSON. All requests of an isolate share
- * 128 MB, so a limit for each body is not enough. Unless it is tiny, a body also reserves its memory from a common
- * budget (`request-memory.ts`), and may have to wait for it. A body is "short" up to `smallBytes`, which is 16 KiB.
- * Short bodies have a part of the budget to themselves, so they don't wait behind long ones.
+ * All requests of an isolate share 128 MB, so a limit for each body is not enough. Unless it is tiny, a body also
+ * reserves its memory from a common budget (`request-memory.ts`), and may have to wait for it. A body is "short" up to
+ * `smallBytes`, which is 16 KiB. Short bodies have a part of the budget to themselves, so they don't wait behind long
+ * ones.
  */
 
 import { maxValueBytes } from "../../kv/limits.ts";
@@ -14,7 +14,6 @@ import { smallBytes } from "../../support/memory.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
-/** The maximum size of a body, and the error message for a larger one. */
 export interface BodyLimit {
   readonly maxBytes: number;
   readonly message: string;

@@ -8,9 +8,8 @@
  * - A share reserves bytes from the pool of one use, such as `bodies` or `responses`. A request may wait for it.
  *
  * `RequestMemory` owns the slot and the shares of one request: for its body, for the "answer" that a node has returned,
- * and for the response that is built from it. Code gets it with `memoryOf`, and the middleware in `base-app.ts` passes
- * each response through `withMemory`, which releases everything once the client has read it. A client that sends or
- * reads too slowly is cut off if other requests are waiting for its memory.
+ * and for the response that is built from it. `withMemory` releases them all once the client has read the response. A
+ * client that sends or reads too slowly is cut off if other requests are waiting for its memory.
  */
 
 import { type Access, enterAs } from "../../cluster/access/access.ts";

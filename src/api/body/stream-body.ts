@@ -1,10 +1,9 @@
 /**
  * The body of a response that streams messages, which count in the isolate's memory until the client has them.
  *
- * Server-sent events (`event-stream.ts`) and the streams of etcd's API write through it. If a client stops reading, its
- * messages pile up in the Worker. So `send` resolves only when the client has taken the message, and large messages
- * count in the isolate's memory budget until then. If that memory runs short, a stream whose client lags is ended with
- * an error.
+ * If a client stops reading, its messages pile up in the Worker. So `send` resolves only when the client has taken the
+ * message, and large messages count in the isolate's memory budget until then. If that memory runs short, a stream
+ * whose client lags is ended with an error.
  */
 
 import { maxUntakenMs } from "../../protocol/stream.ts";

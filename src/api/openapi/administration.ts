@@ -1,8 +1,4 @@
-/**
- * Describes the administration of callers and of backups for the OpenAPI document.
- *
- * This is data for `document.ts`, written with the helpers of `schema.ts`.
- */
+/** Describes the administration of callers and of backups for the OpenAPI document. */
 
 import {
   answer,

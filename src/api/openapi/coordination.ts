@@ -1,11 +1,4 @@
-/**
- * Describes `/leases`, `/locks`, `/elections` and `/limits` for the OpenAPI document.
- *
- * This is data for `document.ts`, written with the helpers of `schema.ts`.
- *
- * Locks and elections are both queues. Each caller in one has a "waiter", a key that is tied to the caller's lease. The
- * first waiter holds the lock or leads. A "place" is a caller's entry in such a queue.
- */
+/** Describes `/leases`, `/locks`, `/elections` and `/limits` for the OpenAPI document. */
 
 import type { ErrorCode } from "../../cluster/base/errors.ts";
 import {

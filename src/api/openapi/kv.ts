@@ -1,9 +1,4 @@
-/**
- * Describes the paths that read, write, copy and watch keys for the OpenAPI document.
- *
- * This is data for `document.ts`, written with the helpers of `schema.ts`. In a schema, a field whose name ends with
- * `?` is optional, and a string refers to another schema.
- */
+/** Describes the paths that read, write, copy and watch keys for the OpenAPI document. */
 
 import {
   answer,

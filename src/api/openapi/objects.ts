@@ -1,10 +1,4 @@
-/**
- * Describes the routes for replicated objects, for the OpenAPI document.
- *
- * This is data for `document.ts`, written with the helpers of `schema.ts`. A replicated object is an instance of a
- * user's Durable Object class that runs on a Raft group of its own. These routes list such objects, back them up to the
- * bucket, and restore them.
- */
+/** Describes the routes for replicated objects, for the OpenAPI document. */
 
 import { backupReasons } from "../../node/registry/entries.ts";
 import { health } from "./cluster.ts";

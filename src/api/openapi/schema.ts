@@ -113,7 +113,6 @@ export const jsonData = (schema: Named, example?: unknown): Body => ({
   content: json(schema, example),
 });
 
-/** A response in JSON. */
 export const answer = (description: string, schema: Named): Answer => ({ description, content: json(schema) });
 export const ok = (description: string, schema: Named): Answers => ({ 200: answer(description, schema) });
 

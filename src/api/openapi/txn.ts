@@ -1,8 +1,4 @@
-/**
- * Describes `/txn`, `/batch`, `/stream`, `/compact` and `/sessions` for the OpenAPI document.
- *
- * This is data for `document.ts`, written with the helpers of `schema.ts`.
- */
+/** Describes `/txn`, `/batch`, `/stream`, `/compact` and `/sessions` for the OpenAPI document. */
 
 import {
   answer,

@@ -2,8 +2,7 @@
  * `POST /copy` and `POST /move`: give keys another name, with all that belongs to them.
  *
  * A key is copied with its value, content type, metadata and TTL. A prefix can have more keys than one transaction can
- * write, so each request handles one page, and returns a cursor for the next. This file only reads the request and
- * builds the response. `nextPage` does the work.
+ * write, so each request handles one page, and returns a cursor for the next.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";
@@ -56,8 +55,7 @@ export async function reservePage({ isPrefix }: Copy, memory: RequestMemory): Pr
 
 /**
  * Validates the body of a copy or a move, or the arguments of the binding's methods. A cursor includes the group's
- * generation, a number that rises when the group is replaced, as by a forced recovery. So the next page can't be
- * written to a group that has since taken its place under the same name.
+ * generation, so the next page can't be written to a group that has since taken its place under the same name.
  */
 export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy & { readonly generation?: number } {
   const fields: Fields = new Fields(body, "", moves ? moveFields : [...moveFields, "revision"], wording);

@@ -5,8 +5,8 @@
  * nodes and the settings of a group are in its own log. A change therefore takes several steps in different groups, and
  * can be interrupted after any of them. Repeating the request completes it.
  *
- * A name can be used again after its group was deleted. The epoch, which is the second of the creation, distinguishes
- * the new group from the old one, and the tokens for the old one must not work in the new one.
+ * A name can be used again after its group was deleted. The epoch distinguishes the new group from the old one, and the
+ * tokens for the old one must not work in the new one.
  */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";

@@ -1,10 +1,8 @@
 /**
  * `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once.
  *
- * The client's `withLock`, `withLeadership`, `withPermit` and `once` use these routes. A place is one caller's entry in
- * a queue: a key that lasts as long as the caller's lease. The first `slots` places of a queue are admitted, which is
- * one for a lock or an election. The client first takes its place, and if it is not admitted, waits for that with a
- * second request. `cluster/coordination/place.ts` does the work.
+ * The first `slots` places of a queue are admitted, which is one for a lock or an election. The client first takes its
+ * place, and if it is not admitted, waits for that with a second request.
  */
 
 import { parseDurationMs } from "../../support/duration.ts";

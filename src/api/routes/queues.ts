@@ -1,10 +1,9 @@
 /**
  * `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads.
  *
- * Each caller in a queue has a "waiter": a key below the name, which is tied to a lease and so disappears if the caller
- * stops renewing it. Waiters are ordered by the revision that created them, which is also their fencing token.
- * `WaitQueue` implements the queue. Locks and elections differ mainly in their words (`QueueKind`), so they share the
- * handlers that join, renew and leave.
+ * A waiter is a key below the name, which is tied to a lease and so disappears if the caller stops renewing it. Waiters
+ * are ordered by the revision that created them, which is also their fencing token. Locks and elections differ mainly
+ * in their words (`QueueKind`), so they share the handlers that join, renew and leave.
  */
 
 import { parseDurationMs } from "../../support/duration.ts";
@@ -65,7 +64,7 @@ function waiterNamed(parameters: Parameters): WaiterId {
   throw new ApiError("invalid_parameter", "Specify the holder or waiter with either token= or lease=.");
 }
 
-/** The differences between locks and elections, which both are queues of waiters. */
+/** The differences between locks and elections. */
 interface QueueKind {
   readonly path: "locks" | "elections";
   /** The field that says whether the waiter is first in the queue. */
@@ -74,7 +73,6 @@ interface QueueKind {
   readonly leftField: "released" | "resigned";
   /** The error when one other waiter is ahead in the queue. */
   readonly behind: readonly ["lock_held" | "not_elected", string];
-  /** The error when the waiter does not exist. */
   readonly missing: readonly ["lock_not_held" | "not_elected", string];
 }
 
@@ -117,7 +115,6 @@ const maxStreamWaitMs = 60 * 60 * 1000;
 /** The interval of the comments on a waiter's event stream. Sending one reveals a client that has disconnected. */
 export const keepAliveMs = 2000;
 
-/** Renews the lease of a waiter. */
 async function renewWaiter({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {
   const renewed = await queue.renew(waiterNamed(parameters));
   if (renewed === undefined) throw missingWaiter(kind);
@@ -189,7 +186,6 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
   return eventStreamResponse(c.req.raw, events, end, undefined, keepAliveMs);
 }
 
-/** The maximum number of waiters that are shown. */
 const maxShown = 100;
 
 const locks: QueueKind = {

@@ -1,15 +1,12 @@
 /**
  * Looks up the receipt of a transaction, when `POST /get` asks for its shared key alone.
  *
- * The client's `transaction` and `update` store their result in a private key, the receipt, so that a call with the
- * same idempotency key returns that result instead of running again. The client begins by reading the "shared key",
- * whose name it derives from the idempotency key.
- *
- * A plain read of that key is not enough. Tokens with different prefixes store their receipts at different keys, called
- * locations, and two tenants may choose the same idempotency key. So the route in `kv.ts` calls `lookUpReceipt`, which
- * reads all locations that may concern the caller, and lets `ReceiptMatcher` decide whose receipts they are. The
- * response has the caller's receipt if there is one, the "candidates" that only the client can decide on, and the key
- * at which to store a new receipt. See docs/internals/retries.md.
+ * The client begins by reading the "shared key", whose name it derives from the idempotency key. A plain read of that
+ * key is not enough. Tokens with different prefixes store their receipts at different keys, called locations, and two
+ * tenants may choose the same idempotency key. So `lookUpReceipt` reads all locations that may concern the caller, and
+ * lets `ReceiptMatcher` decide whose receipts they are. The response has the caller's receipt if there is one, the
+ * "candidates" that only the client can decide on, and the key at which to store a new receipt. See
+ * docs/internals/retries.md.
  */
 
 import { covers } from "../../cluster/access/access.ts";

@@ -1,9 +1,9 @@
 /**
  * `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas.
  *
- * The record of each token is a key in the system group, with its rights and the hashes of its secrets. `TokenStore`
- * reads and writes those records. Each isolate caches them in a `TokenDirectory`, so a change takes effect in other
- * isolates only when their cached copy expires. Only an admin of all groups may manage tokens.
+ * The record of each token is a key in the system group, with its rights and the hashes of its secrets. Each isolate
+ * caches the records in a `TokenDirectory`, so a change takes effect in other isolates only when their cached copy
+ * expires. Only an admin of all groups may manage tokens.
  */
 
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
@@ -72,7 +72,6 @@ export const tokenRoutes = [
   resource("/v1/users", { GET: listUsers }),
 ];
 
-/** Shows the rights of the caller. */
 function showCaller({ c }: RouteCall): Response {
   refuseParameters(c.req.raw);
   const access = callerOf(c.req.raw);

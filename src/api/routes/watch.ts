@@ -1,9 +1,8 @@
 /**
  * `GET /watch`: changes as they happen, as server-sent events or over a WebSocket.
  *
- * The route converts its parameters to `WatchOptions`, and the code in `src/cluster` opens the watch at a node. Each
- * event has an id: `7` marks the end of revision 7, and `7.2` a point within it. A client that reconnects sends the
- * last id as `Last-Event-ID`, and the watch resumes after it.
+ * Each event has an id: `7` marks the end of revision 7, and `7.2` a point within it. A client that reconnects sends
+ * the last id as `Last-Event-ID`, and the watch resumes after it.
  */
 
 import { parseDurationMs } from "../../support/duration.ts";

@@ -1,8 +1,7 @@
 /**
  * The backups of a group in an R2 bucket.
  *
- * `Archive` reads and writes the objects in the group's folder. `schedule.ts` decides what to back up, and the code in
- * `restore/` reads from here. A backup is a full copy of the keys at one revision, and what was recorded after it:
+ * A backup is a full copy of the keys at one revision, and what was recorded after it:
  *
  *     shop/20261224T180000Z/keys-000001.ndjson.gz   a part of the copy
  *     shop/20261224T180000Z/since-….ndjson.gz       the changes after a revision
@@ -13,8 +12,8 @@
  * There is no index. `list` builds each `Backup` from the custom metadata of these objects.
  *
  * The folder belongs to a name, which a new group can take after the old one was deleted. So each backup records the
- * epoch of its group, the second of its creation, and an archive shows either the current group's backups or the
- * "former" ones. Operators may also have deleted, copied or locked objects, which the code has to tolerate.
+ * epoch of its group, and an archive shows either the current group's backups or the "former" ones. Operators may also
+ * have deleted, copied or locked objects, which the code has to tolerate.
  */
 
 import { decodedChunks } from "../../api/body/body-text.ts";

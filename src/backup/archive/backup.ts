@@ -3,8 +3,7 @@
  *
  * A backup is a full copy of a group's keys at one revision. Later runs of the cron trigger add objects with the
  * changes of keys and the renewals of leases since the last run, if there are any. So one backup can restore any
- * revision from its copy to its last change. `Archive` rebuilds these descriptions from a listing of the bucket, with
- * the `read…` functions here.
+ * revision from its copy to its last change.
  *
  * Two clocks are involved. `timeMs` is on the wall clock. Leases and the times of changes use the group's cluster time,
  * which stops while the group has no leader. The objects therefore record `lagMs`, how far the cluster time was behind.
@@ -21,10 +20,7 @@ export interface Backup {
   readonly id: string;
   readonly revision: number;
   readonly timeMs: number;
-  /**
-   * The epoch of the group, a number that distinguishes it from a deleted group of the same name. Null if release 0.2.0
-   * made the backup.
-   */
+  /** The epoch of the group. Null if release 0.2.0 made the backup. */
   readonly epoch: number | null;
   /** Identifies the deployment that has made it (`deploymentOf`). Null for a backup of 0.2.0. */
   readonly deployment: string | null;

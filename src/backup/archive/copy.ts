@@ -1,9 +1,8 @@
 /**
  * Copies all keys of a group to its archive, a part at a time.
  *
- * Each backup begins with such a full copy at one revision, to which later runs add the changes (`record.ts`).
- * `schedule.ts` calls `newCopy` to describe one, and `completeCopy` to write it or to resume it. Each part is one
- * compressed object in the bucket.
+ * Each backup begins with such a full copy at one revision, to which later runs add the changes (`record.ts`). Each
+ * part is one compressed object in the bucket.
  */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";

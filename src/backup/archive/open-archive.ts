@@ -2,9 +2,7 @@
  * Opens the backups that belong to a group, and not to an earlier one of its name.
  *
  * The bucket has one folder for each name, so it may also have the backups of a deleted group. The admin of a new group
- * with that name must not read them. They are distinguished by the group's epoch, the second of its creation. This
- * module finds the current epoch, from both the directory of groups and the group's nodes, and creates the `Archive`
- * with it.
+ * with that name must not read them. The two groups are distinguished by their epochs.
  */
 
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";

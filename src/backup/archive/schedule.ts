@@ -1,13 +1,8 @@
 /**
  * Backs up the groups of a deployment when the Worker's cron trigger fires.
  *
- * `runBackups` takes the system group and the groups that `RAFT_BACKUP_PLAN` names, and backs up six at a time to the
- * bucket `RAFT_BACKUPS`. It first checks whether a group has changed, without waking it. If so, `backUp` adds the
- * changes to the group's newest backup, makes a new full copy when one is due, and deletes expired backups.
- * `POST /backups`, restores and imports also use `backUp`.
- *
  * The platform may end a trigger at any moment, so the next run can continue its work. The outcomes are "noted" at the
- * monitor, the Durable Object from which the health report gets the age of each backup.
+ * monitor, from which the health report gets the age of each backup.
  */
 
 import { groupsNamed } from "../../client/base/partition-name.ts";

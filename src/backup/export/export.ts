@@ -1,9 +1,8 @@
 /**
  * Writes all keys at one revision as lines of JSON.
  *
- * `GET /export` streams the result of `exportBytes`, and backups use the same `RevisionReader` for their full copies.
  * The keys are read in pages from the group's history, all at the same revision, so writes can continue meanwhile. A
- * key with a lease is written with the time that it had left. `format/export-writer.ts` formats the lines.
+ * key with a lease is written with the time that it had left.
  */
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";

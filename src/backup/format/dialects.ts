@@ -1,11 +1,9 @@
 /**
  * Reads keys as other stores and their tools write them.
  *
- * `POST /import` accepts a "dump": a text with keys, which may come from `wrangler kv bulk get`, `consul kv export` or
- * `etcdctl get -w json`. Each of these formats is a "dialect". `DumpReader` (`dump.ts`) divides the text into JSON
- * values, and calls `readDialect` for each one. Unless the request names the format, the fields of the first value
- * decide it. A wrong guess would store wrong keys, such as base64 as text, so an ambiguous value is refused with
- * advice.
+ * A dump may come from `wrangler kv bulk get`, `consul kv export` or `etcdctl get -w json`. Unless the request names
+ * the format, the fields of the first value decide it. A wrong guess would store wrong keys, such as base64 as text, so
+ * an ambiguous value is refused with advice.
  */
 
 import { Fields, isNumeric, parseJsonText } from "../../api/body/json-fields.ts";

@@ -1,10 +1,9 @@
 /**
  * The keys of a backup: one line of JSON each.
  *
- * An `Entry` is one key on its way into or out of a group. Exports and the files of backups write it with `entryLine`,
- * and imports and restores read it with `readEntry`. It has the time that its lease had left instead of a deadline,
- * because it may be imported much later. The files in the bucket, called the archive, also have the times of changes
- * and the "terms" of leases, so that a restore can compute the remaining time for any moment.
+ * An `Entry` is one key on its way into or out of a group. It has the time that its lease had left instead of a
+ * deadline, because it may be imported much later. The files in the bucket, called the archive, also have the times of
+ * changes and the "terms" of leases, so that a restore can compute the remaining time for any moment.
  */
 
 import { Fields } from "../../api/body/json-fields.ts";
@@ -45,7 +44,6 @@ export interface Lifetime {
   readonly terms?: Terms;
 }
 
-/** A key of a backup. */
 export interface Entry {
   readonly key: Uint8Array;
   /** Null for a deletion. */

@@ -3,7 +3,6 @@
  *
  * An export is a file with one JSON object per line: a header with the group and the revision, a line for each key, and
  * a last line with their count and checksums. Without that last line, a reader knows that the file is cut short.
- * `GET /export` and the files of backups use the same writer, and `dump.ts` reads the result.
  */
 
 import { Checksum } from "../../bytes/checksum.ts";

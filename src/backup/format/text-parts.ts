@@ -1,10 +1,8 @@
 /**
  * Divides the text of a dump into its lines or its JSON values, while it arrives.
  *
- * A dump is a file with keys to import, and can be larger than the memory, so it can't be parsed whole. `DumpReader`
- * (`dump.ts`) passes each chunk to a `TextDivider`, and gets back the parts that are now complete, which it parses one
- * by one. `Lines` is for files with one JSON object per line. `Values` is for one large JSON list or object, as other
- * stores' tools write it.
+ * A dump can be larger than the memory, so it can't be parsed whole. `Lines` is for files with one JSON object per
+ * line. `Values` is for one large JSON list or object, as other stores' tools write it.
  */
 
 import { JsonSplitter, type Nesting } from "../../bytes/json-splitter.ts";

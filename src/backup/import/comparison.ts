@@ -2,9 +2,9 @@
  * Compares the keys of a group with the entries that an import or a restore wrote.
  *
  * A restore, or the import of an export, reads the keys back after writing them, and reports `verified` if the group
- * has them all. `Comparison` counts the equal and the differing keys. It compares a hash of the content, so that the
- * values need not stay in memory. Lifetimes can't be compared exactly, because they keep running: a key may have
- * expired meanwhile, and a lease counts as different only if it is too short.
+ * has them all. `Comparison` compares a hash of the content, so that the values need not stay in memory. Lifetimes
+ * can't be compared exactly, because they keep running: a key may have expired meanwhile, and a lease counts as
+ * different only if it is too short.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";

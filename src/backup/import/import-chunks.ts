@@ -1,9 +1,9 @@
 /**
  * Divides the keys of a dump into chunks, one command each.
  *
- * `Importer` (`import.ts`) writes up to 100 keys with one transaction, a chunk, whose idempotency key includes the
- * number of keys before it. A repeated import divides the same dump in the same way, so the store recognizes the chunks
- * that it has already applied. A "window" is the set of chunks that are sent in one call to the leader.
+ * A chunk is one transaction of up to 100 keys, whose idempotency key includes the number of keys before it. A repeated
+ * import divides the same dump in the same way, so the store recognizes the chunks that it has already applied. A
+ * "window" is the set of chunks that are sent in one call to the leader.
  */
 
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";

@@ -1,10 +1,9 @@
 /**
  * Grants new leases in place of those that several keys of a dump share.
  *
- * A dump names the lease of each key and its remaining time, but those leases do not exist in the target. So before
- * `Importer` (`import.ts`) writes a set of chunks, it calls `grant`, which creates one new lease for each old one. Keys
- * that shared a lease then still expire together. A key with a TTL of its own needs nothing here, because its put has
- * the TTL.
+ * A dump names the lease of each key and its remaining time, but those leases do not exist in the target. So before a
+ * set of chunks is written, `grant` creates one new lease for each old one. Keys that shared a lease then still expire
+ * together. A key with a TTL of its own needs nothing here, because its put has the TTL.
  */
 
 import { sha256 } from "../../bytes/digest.ts";

@@ -1,9 +1,8 @@
 /**
  * Writes the keys of a dump to a group, so that a repetition with the same idempotency key does not write them again.
  *
- * `POST /import` and restores pass their entries to an `Importer`. A dump can be far too large for one transaction, so
- * the importer gathers the keys in "chunks" of up to 100 (`import-chunks.ts`), and sends several chunks in each call to
- * the leader.
+ * A dump can be far too large for one transaction, so the importer gathers the keys in "chunks" of up to 100
+ * (`import-chunks.ts`), and sends several chunks in each call to the leader.
  *
  * An import can be interrupted, and applications may change keys before it is repeated. Writing everything again would
  * undo those changes. So each chunk has an idempotency key, which is the import's key and the chunk's position in the
@@ -41,7 +40,6 @@ export interface ImportOptions {
   readonly prefix: Uint8Array | null;
   /** Leaves existing keys as they are. */
   readonly ifAbsent: boolean;
-  /** Writes nothing. */
   readonly dryRun: boolean;
   /** Whether the group does not exist. A dry run then calls no node, because that would create it. */
   readonly isTargetMissing?: boolean;

@@ -1,9 +1,8 @@
 /**
  * Sends commands again until each has a result.
  *
- * A long import should outlast an election or a moment of overload. So `Importer` and `ImportLeases` send their
- * commands through a `Retries`, which repeats those that got a temporary error. It gives up only after a minute in
- * which none has succeeded.
+ * A long import should outlast an election or a moment of overload. So `Retries` repeats the commands that got a
+ * temporary error. It gives up only after a minute in which none has succeeded.
  */
 
 import type { NodeAnswer } from "../../cluster/client/cluster-client.ts";

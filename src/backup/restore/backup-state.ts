@@ -1,10 +1,9 @@
 /**
  * The keys that a group had at a moment of its backup.
  *
- * A backup is a full copy of the keys, in several parts, followed by objects with the later changes. The state at a
- * chosen revision is the copy without the keys that changed up to then, plus the last change of each of those.
- * `BackupState` yields just these entries, object by object, each with the lifetime that it had at that moment. A
- * restore writes them, and `archive/own-state.ts` compares a group with them.
+ * The state at a chosen revision is the backup's full copy without the keys that changed up to then, plus the last
+ * change of each of those. `BackupState` yields just these entries, object by object, each with the lifetime that it
+ * had at that moment.
  */
 
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
@@ -20,10 +19,7 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
-  /**
-   * The store keeps keys of its own below `_raft/` that belong to a user's prefix, called companions. If the companions
-   * of `only` are selected too, these are their prefixes (`companionPrefixes`).
-   */
+  /** If the companions of `only` are selected too, these are their prefixes (`companionPrefixes`). */
   readonly companions?: readonly Uint8Array[];
   /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
@@ -35,7 +31,6 @@ export interface Selection {
 /** The memory of a `LastChange` in its map, without the key. */
 const changeBytes = 160;
 
-/** The last change of a key. */
 interface LastChange extends Expected {
   readonly revision: number;
 }

@@ -1,11 +1,10 @@
 /**
  * Refuses a restore whose backups do not have the state that the caller means.
  *
- * A caller asks for a revision, a time or the newest state, and `planRestore` calls `requireMoment` to find it. If the
- * state is later than the last backup, the source's latest changes are backed up first. The danger is to restore an
- * earlier state silently, because the bucket has lost a file, the history was compacted, or the backup is that of
- * another group with the same name. In those cases the restore is refused, with a message that names the last state
- * that exists.
+ * If the wanted state is later than the last backup, the source's latest changes are backed up first. The danger is to
+ * restore an earlier state silently, because the bucket has lost a file, the history was compacted, or the backup is
+ * that of another group with the same name. In those cases the restore is refused, with a message that names the last
+ * state that exists.
  */
 
 import { requireWholeDeployment } from "../../cluster/access/access.ts";

@@ -1,10 +1,8 @@
 /**
  * Finds the state in an archive that a revision or a time names.
  *
- * A group's archive has several backups, each a full copy with the changes after it. `findMoment` picks the one that
- * covers the wanted revision or time, and returns a `Moment`: that backup, a revision in it, and its time. The archive
- * can have gaps, and can have more than one "history" if a lost group had the same name. A request that falls into a
- * gap, or matches two histories, is refused.
+ * An archive can have gaps, and can have more than one "history" if a lost group had the same name. A request that
+ * falls into a gap, or matches two histories, is refused.
  */
 
 import { ApiError } from "../../cluster/base/errors.ts";

@@ -8,11 +8,10 @@
  *
  * So restores and imports pass their entries through `SystemRestore`. It merges the saved directory into the current
  * one, so that no entry goes back. It also removes from the saved tokens and users the rights in each group that was
- * deleted since. Groups of one name are distinguished by their epoch, and `stageOf` orders their creations and
- * deletions.
+ * deleted since.
  *
- * A token may also have been revoked, rotated or narrowed on Tuesday. So a saved token, or a group's record of users, is
- * written only if the system group has never had it, as in a new deployment.
+ * A token may also have been revoked, rotated or narrowed on Tuesday. So a saved token, or a group's record of users,
+ * is written only if the system group has never had it, as in a new deployment.
  */
 
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
@@ -50,8 +49,7 @@ const overtaken =
 
 /**
  * Adapts the entries of one restore or import of the system group. Such a restore does not roll back the other groups,
- * so the keys of the directory are merged instead of overwritten. Saved rights in a group that has since been deleted
- * are left out.
+ * so the keys of the directory are merged instead of overwritten.
  */
 export class SystemRestore {
   private readonly store: StoreClient;

@@ -1,9 +1,8 @@
 /**
  * `POST /restore`: writes a state from the backups of a group to a group.
  *
- * The path names the group whose backups are read, and `into` the group that is written. This file validates the
- * parameters and builds the response. `restore/plan.ts` then chooses the state, and `restore/execute.ts` writes it. A
- * client that accepts server-sent events gets the result as an event, and the restore stops if it disconnects.
+ * The path names the group whose backups are read, and `into` the group that is written. A client that accepts
+ * server-sent events gets the result as an event, and the restore stops if it disconnects.
  */
 
 import { writesOf } from "../../api/auth/caller.ts";

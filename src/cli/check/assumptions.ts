@@ -2,9 +2,7 @@
  * Checks the assumptions about Cloudflare's network that no local run can confirm.
  *
  * The nodes rely on behaviour of the platform that only a real deployment shows, such as the accuracy of its clocks and
- * the number of calls that can be open at once. Each exported function is one step of `raftctl check` (`run.ts`). The
- * `assess` functions evaluate probes, the measurements that `nodes.ts` has already taken of each node. The `check`
- * functions make experiments of their own in the temporary group of the check (`Scratch`).
+ * the number of calls that can be open at once.
  */
 
 import { formatDuration } from "../../support/format.ts";

@@ -1,9 +1,4 @@
-/**
- * Checks that a backup restores what was written, and that the cron trigger makes backups.
- *
- * Both are steps of `raftctl check` (`run.ts`). The first works in the temporary group of the check (`Scratch`). The
- * second reads the system group, `_system`, which stores the deployment's tokens and its list of groups.
- */
+/** Checks that a backup restores what was written, and that the cron trigger makes backups. */
 
 import { type Entry, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
 import { formatDuration, plural } from "../../support/format.ts";

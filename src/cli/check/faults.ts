@@ -1,8 +1,7 @@
 /**
  * Transfers the leadership and restarts nodes while clients work.
  *
- * These are the faults of one round of `raftctl check` (`rounds.ts`). Each is caused in the temporary group of the
- * check, and is measured by how long the clients of the `Workload` get no write acknowledged.
+ * Each fault is measured by how long the clients of the `Workload` get no write acknowledged.
  */
 
 import { formatDuration } from "../../support/format.ts";

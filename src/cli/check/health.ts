@@ -1,9 +1,8 @@
 /**
  * Checks the health of the application's groups.
  *
- * Most steps of `raftctl check` test a temporary group, the scratch group. That group can be sound while a group of the
- * application has lost its majority. So this step asks the deployment for its findings, the problems that it knows of,
- * and ignores those of scratch groups.
+ * Most steps test the scratch group, which can be sound while a group of the application has lost its majority. So this
+ * step asks the deployment for its findings, and ignores those of scratch groups.
  */
 
 import { type DeploymentHealth, RaftError } from "../../client/index.ts";

@@ -1,9 +1,7 @@
 /**
  * Checks where the nodes run, and how long they take.
  *
- * These steps of `raftctl check` examine the nodes of its temporary group (`Scratch`). `surveyNodes` asks the Worker
- * once to measure each node, and the result for one node is a probe. The `assess` functions here and in
- * `assumptions.ts` then derive their verdicts from that survey.
+ * `surveyNodes` asks the Worker once to measure each node, and the result for one node is a probe.
  */
 
 import type { GroupState, NodeState } from "../../client/index.ts";

@@ -1,13 +1,10 @@
 /**
  * Runs rounds of faults under a workload, and checks the history of each.
  *
- * This is the part of `raftctl check` that tests whether a deployment stays correct while its nodes fail. `run.ts`
- * calls it last, in the temporary group of the check (`Scratch`).
- *
  * In one round, a few clients read, write and compete for a lock (`Workload`), and record their calls with the results.
  * Meanwhile the leadership is transferred and nodes are restarted (`faultsOfRound`). Afterwards the record must be
  * linearizable, a watch must have reported each write once and in order, and the lock must have had one holder at a
- * time. A check runs one round. With `--minutes` it repeats rounds for that long, which is called a soak.
+ * time.
  */
 
 import { checkLinearizability } from "../../linearizability/check.ts";
@@ -62,7 +59,6 @@ export class Rounds {
     return Object.values(this.problems).some(({ status }) => status === "failed");
   }
 
-  /** The outcomes of all rounds so far. */
   get outcomes(): Record<Subject, Outcome> {
     const { rounds, operations, unknown, changes, grants } = this.counts;
     const pauseMs = this.faults.reduce((max, fault) => Math.max(max, fault.pause_ms), 0);

@@ -3,7 +3,7 @@
  *
  * `raftctl check` writes keys and restarts nodes in a real deployment. So that the application's data is not affected,
  * it works in a temporary group with a unique name, and deletes that group and its backups at the end, even after
- * Ctrl-C. The steps that call the deployment get the `Scratch`, and make their clients and their waits through it.
+ * Ctrl-C.
  */
 
 import { connect, type Fetch, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
@@ -58,7 +58,6 @@ export class Scratch {
     this.admin = new RaftAdmin(this.client());
   }
 
-  /** Whether the deployment runs on this machine. */
   get isLocal(): boolean {
     return /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(new URL(this.deployment.url).hostname);
   }
@@ -94,7 +93,6 @@ export class Scratch {
     }
   }
 
-  /** Calls a route of one node. */
   async callNode<Result>(node: string, action: "probe" | "restart"): Promise<Result> {
     const path = `cluster/members/${encodeURIComponent(node)}/${action}`;
     const response = await this.retry(() => this.admin.request(path, { method: "POST", signal: this.signal }));

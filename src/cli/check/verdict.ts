@@ -1,9 +1,4 @@
-/**
- * The results of a check, with the field names of its JSON.
- *
- * Each step of `raftctl check` returns an `Outcome`. With the id and the title of its step, that becomes a `Verdict`,
- * which is one line of the report.
- */
+/** The results of a check, with the field names of its JSON. */
 
 import { messageOf } from "../exit.ts";
 

@@ -1,9 +1,8 @@
 /**
  * Follows a watch, and compares its changes with the writes of the clients.
  *
- * Each round of `raftctl check` (`rounds.ts`) watches the keys that its clients write while nodes restart. The watch
- * must report every acknowledged write once and in order. It may also report a write whose client got no response,
- * because that write may have taken effect.
+ * Even while nodes restart, the watch must report every acknowledged write once and in order. It may also report a
+ * write whose client got no response, because that write may have taken effect.
  */
 
 import type { RaftWatch } from "../../client/index.ts";

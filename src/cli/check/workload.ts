@@ -1,10 +1,10 @@
 /**
  * Concurrent clients that record their reads, writes and locks.
  *
- * They run during each round of `raftctl check` (`rounds.ts`), while nodes restart. Three clients use the same two
- * keys, and two compete for one lock. Calls are recorded with their start, their end and their result, so that the
- * round can test the history for linearizability. Failures that prove nothing, such as a failed read, are left out. A
- * write whose outcome is unknown has the `completion` null: it may have taken effect at any later time, or never.
+ * Three clients use the same two keys, and two compete for one lock. Calls are recorded with their start, their end and
+ * their result, so that the round can test the history for linearizability. Failures that prove nothing, such as a
+ * failed read, are left out. A write whose outcome is unknown has the `completion` null: it may have taken effect at
+ * any later time, or never.
  */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";
@@ -31,14 +31,12 @@ export class Workload {
   readonly lockOperations: LockOperation[] = [];
   /** The acknowledged puts, in the order of their responses. */
   readonly acknowledged: { readonly invokedAtMs: number; readonly atMs: number }[] = [];
-  /** The error message of the last call that has failed. */
   lastError = "";
   private readonly prefix: string;
   private readonly signal: AbortSignal;
   private readonly running: Promise<unknown>;
   private isStopped = false;
 
-  /** Starts the clients. */
   constructor(scratch: Scratch, prefix: string) {
     this.prefix = prefix;
     this.signal = scratch.signal;

@@ -3,8 +3,7 @@
  *
  * The server streams the keys of a group as an export: lines of JSON with a header, one line for each key, and a last
  * line with the number of keys and a checksum. A backup file is one or more such exports in a row, such as one for each
- * partition of a store. `save` checks each export as it arrives, and replaces an earlier file only when all are
- * complete. `backup` calls it, and `restore` and `export` share the flags and helpers here.
+ * partition of a store.
  */
 
 import { companionPrefixes } from "../../kv/companions.ts";
@@ -103,11 +102,7 @@ async function* checkedExport(
   return { ...end, revision: Number(/"revision":(\d+)/.exec(head)?.[1]) };
 }
 
-/**
- * Returns the selection of a prefix's companions, or null if it has none that the token may read. Companions are the
- * private keys below `_raft/` that belong to the prefix: the results of `once`, the counts of rate limits, and the
- * receipts that keep a repeated transaction from running twice.
- */
+/** Returns the selection of a prefix's companions, or null if it has none that the token may read. */
 async function companionsOf(
   { connection }: Context,
   companions: Uint8Array,
@@ -250,8 +245,8 @@ export function storeOf(group: string): string {
 }
 
 /**
- * Warns that the file lacks the receipts of the token's transactions, which keep a repeated transaction from running
- * twice. A token with several prefixes can't list its own receipts.
+ * Warns that the file lacks the receipts of the token's transactions. A token with several prefixes can't list its own
+ * receipts.
  */
 export async function warnOfReceipts(
   { connection, output }: Context,

@@ -1,10 +1,8 @@
 /**
  * `backup`: saves a group, its partitions or all groups to a file or to the bucket of the server.
  *
- * A store that is too large for one group is spread over partitions, groups with names such as `shop._p4.0`. So
- * `--group shop` can mean an ordinary group, the partitions of that name, or both. `named-groups.ts` finds out which,
- * and a backup saves both if both are in use. With `--all-groups`, the objects of the replicated classes in
- * `RAFT_BACKUP_PLAN` are saved too.
+ * `--group shop` can mean an ordinary group, the partitions of that name, or both. A backup saves both if both are in
+ * use. With `--all-groups`, the objects of the replicated classes in `RAFT_BACKUP_PLAN` are saved too.
  */
 
 import type { Command } from "commander";

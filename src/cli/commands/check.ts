@@ -1,10 +1,4 @@
-/**
- * `check`: tests a deployment in a scratch group, and writes a report.
- *
- * The scratch group is a temporary group, in which the check can write keys and restart nodes without touching the
- * application's data. This file asks for confirmation, shows the progress, and writes the report as HTML and JSON. The
- * steps themselves are in `../check/run.ts`.
- */
+/** `check`: tests a deployment in a scratch group, and writes a report. */
 
 import { accessSync, constants, statSync } from "node:fs";
 import { writeFile } from "node:fs/promises";

@@ -1,10 +1,8 @@
 /**
  * Runs an operation in one group, in the partitions of a name, or in all groups.
  *
- * Commands such as `backup`, `recover` and `members replace` use this for `--all-groups`. `backup`, `restore` and
- * `status` also use it for a store that is spread over several groups, its partitions. A few groups are handled at a
- * time, and each line of output names its group. A failure in one group is printed, and the others normally continue.
- * The system group, `_system`, stores the tokens and the list of all other groups.
+ * A few groups are handled at a time, and each line of output names its group. A failure in one group is printed, and
+ * the others normally continue.
  */
 
 import type { Command } from "commander";

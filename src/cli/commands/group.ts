@@ -1,8 +1,7 @@
 /**
  * `group`: lists, creates, changes and deletes groups.
  *
- * A group is one Raft cluster with its own nodes and keys, and a deployment can have many. With `--partitions`, `put`
- * and `delete` work on all groups over which the client's `partition()` spreads one store.
+ * With `--partitions`, `put` and `delete` work on all partitions of a store.
  */
 
 import { type Command, InvalidArgumentError } from "commander";
@@ -122,7 +121,6 @@ async function printDeletion(result: GroupDeletion, { output }: Context): Promis
   if (result.warning !== undefined) output.note(result.warning, "yellow");
 }
 
-/** Parses nodes with optional regions. */
 function parseNodes(text: string): NewMember[] {
   return text.split(",").map((node) => {
     const [, id, region] = /^([\w.-]+)(?::([\w-]+))?$/.exec(node.trim()) ?? [];

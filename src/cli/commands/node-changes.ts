@@ -22,7 +22,6 @@ export function parseRegions(text: string): string[] {
 
 const exitCodes = { removed: exitCode.unmet, taken: exitCode.refused, silent: exitCode.ambiguous };
 
-/** Runs `changeInSteps` on the group of the command. */
 export async function changeNodes(
   { connection }: Context,
   awaited: readonly string[],

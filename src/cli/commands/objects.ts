@@ -1,9 +1,8 @@
 /**
  * `objects`: lists, shows, backs up and restores the objects of replicated classes.
  *
- * A replicated class is a Durable Object class of the application that runs on Raft, with one group of nodes for each
- * object. These commands select an object by the binding of its class and by its name. Backups of objects are in the
- * server's bucket, and the server does the work.
+ * These commands select an object by the binding of its class and by its name. Backups of objects are in the server's
+ * bucket, and the server does the work.
  */
 
 import type { Command } from "commander";
@@ -34,7 +33,6 @@ interface RestoreFlags {
   readonly yes?: boolean;
 }
 
-/** The object that a command works on. */
 interface Target extends Context {
   readonly className: string;
   readonly object: ObjectChoice;

@@ -1,9 +1,4 @@
-/**
- * `--partitions`: runs a command of `group` for all partitions of a name.
- *
- * The client's `partition()` spreads one store over a fixed number of groups, its partitions. Those of `shop` with a
- * count of 4 are `shop._p4.0` to `shop._p4.3`.
- */
+/** `--partitions`: runs a command of `group` for all partitions of a name. */
 
 import { RaftError } from "../../client/index.ts";
 import { partitionName } from "../../client/base/partition-name.ts";

@@ -24,7 +24,6 @@ export async function printListedValue({ value }: Entry, { output, notation }: F
   else await output.value(Buffer.concat([value ?? noBytes, Buffer.from("\n")]));
 }
 
-/** Prints the key and the value on one line. */
 export async function printEntry(entry: Entry, { output, notation }: Form): Promise<void> {
   if (output.isJson) await output.json(entryJson(entry));
   else await output.line(`${show(entry.keyBytes, notation)}\t${show(entry.value ?? noBytes, notation)}`);

@@ -2,12 +2,11 @@
  * `restore`: writes a file or a state from the bucket to a group, to its partitions, or to all groups.
  *
  * The server writes the keys. This file decides from the command line which groups are the source and the target, and
- * asks where the user may have meant others, because a restore overwrites data. The source is a file
- * (`../restore/file-restore.ts`), or else the backup of `--group` in the server's R2 bucket.
+ * asks where the user may have meant others, because a restore overwrites data. The source is a file, or else the
+ * backup of `--group` in the server's R2 bucket.
  *
- * A store can be spread over partitions, groups with names such as `shop._p4.0`, and an ordinary group `shop` can exist
- * beside them. A tenant is a name that the application passes to the client's `partition()`, and that name decides in
- * which partition its keys are. Each restore has an id, with which `--continue` resumes it.
+ * A tenant is a name that the application passes to the client's `partition()`, and that name decides in which
+ * partition its keys are.
  */
 
 import { randomUUID } from "node:crypto";

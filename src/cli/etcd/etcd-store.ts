@@ -1,10 +1,8 @@
 /**
  * The store of an etcd server, over its JSON gateway.
  *
- * It implements `Store`, which documents the methods, so that raftctl's commands for keys, leases and locks also work
- * with etcd. `Connection.run` chooses it for `--etcd` or `--user`, or when the server turns out to be etcd. The server
- * can also be durable-raft, which serves etcd's API too. What etcd lacks is emulated where possible, such as a TTL by a
- * new lease.
+ * The server can also be durable-raft, which serves etcd's API too. What etcd lacks is emulated where possible, such as
+ * a TTL by a new lease.
  */
 
 import {

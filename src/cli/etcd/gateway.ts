@@ -1,10 +1,9 @@
 /**
  * Calls etcd's JSON gateway.
  *
- * The gateway serves the methods of etcd's gRPC API as POST requests below `/v3/`. `EtcdStore` sends all its calls
- * through this class, which signs in first if there is a user. Failures become a `RaftError` with the code of the
- * equivalent error in durable-raft, where there is one, so that commands handle both servers alike. Such an error is
- * `ambiguous` if a write may have taken effect.
+ * The gateway serves the methods of etcd's gRPC API as POST requests below `/v3/`. This class signs in first if there
+ * is a user. Failures become a `RaftError` with the code of the equivalent error in durable-raft, where there is one,
+ * so that commands handle both servers alike. Such an error is `ambiguous` if a write may have taken effect.
  */
 
 import { RaftError } from "../../client/index.ts";

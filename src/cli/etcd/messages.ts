@@ -1,8 +1,7 @@
 /**
  * Translates between the client's types and etcd's JSON.
  *
- * raftctl's commands describe keys and transactions with the types of durable-raft's client, and `EtcdStore` converts
- * them here. In etcd's JSON, keys and values are base64, and 64-bit numbers are strings.
+ * In etcd's JSON, keys and values are base64, and 64-bit numbers are strings.
  */
 
 import {

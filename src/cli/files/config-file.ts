@@ -4,7 +4,7 @@
  * By default, `raftctl import` stores each top-level setting of such a file as a key. A setting's value is stored as
  * its text, or as JSON if it is a list or a mapping. The usual parsers would change values: some read `no` as false,
  * and long numbers lose digits. So YAML and TOML are parsed into a tree of `Value`, whose scalars are JSON that is
- * built from the source text. `json-file.ts` then makes the records.
+ * built from the source text.
  */
 
 import { type Pair, parseLines } from "dot-properties";

@@ -11,7 +11,6 @@ const binaries = [
   { bytes: [0x1f, 0x8b], kind: "compressed", hint: "`raftctl restore` reads backups. Unpack others with gunzip." },
 ];
 
-/** Refuses common binary formats. */
 export function refuseBinary(file: Uint8Array): void {
   const known = binaries.find(({ bytes }) => bytes.every((byte, position) => file[position] === byte));
   if (known !== undefined) throw new CliError(`The file is ${known.kind}.`, exitCode.usage, known.hint);

@@ -4,7 +4,7 @@
  * `backup` and `export` often replace the only earlier copy of some data, so a failure must leave that file as it was.
  * They first write a temporary file, the draft, and then rename it to the target. Where a rename would do harm or is
  * not possible, as for a file with hard links or in a read-only folder, the complete draft is copied over the target
- * instead. `restore` reads its input several times, so `withFile` copies a pipe to a draft first.
+ * instead.
  */
 
 import { randomBytes } from "node:crypto";

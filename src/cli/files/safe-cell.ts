@@ -58,7 +58,6 @@ export function readCell(text: string, encoding: string): Uint8Array | undefined
   return encoding === "base64" || encoding === "hex" ? toBytes(text, encoding) : undefined;
 }
 
-/** One line of a CSV file. */
 export function csvLine(cells: readonly string[]): string {
   return `${cells.map((cell) => (/["'\t\r\n,;|]|^\s|\s$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)).join(",")}\r\n`;
 }

@@ -2,9 +2,8 @@
  * Reads tables as spreadsheets and people save them: CSV and TSV.
  *
  * `raftctl import` gets tables with various separators, with a title above the header, and with columns in any order.
- * `readTable` parses the first rows with each usual separator, and looks for the row that names the columns of the keys
- * and values. The rows below it become records. Where the file allows several readings, it either warns or throws an
- * `OpenQuestion`. In that case the user's answer comes back in `FileChoices`.
+ * Where the file allows several readings, the reader either warns or throws an `OpenQuestion`. In that case the user's
+ * answer comes back in `FileChoices`.
  *
  * A table that `raftctl export` has written, called an export here, has further columns with the encoding, type,
  * metadata and TTL of each key.

@@ -2,8 +2,7 @@
  * Replaces an `:authority` that HTTP/2 forbids, before Node's parser refuses the call.
  *
  * etcd accepts any value in that header. Its own Go client sends `#initially=[…]` in version 3.5.0, and the endpoint
- * with its scheme for some calls of 3.4. So the gRPC proxy passes the bytes of each HTTP/2 connection through an
- * `AuthorityFilter` (`connections.ts`).
+ * with its scheme for some calls of 3.4.
  */
 
 const prefaceBytes = 24;

@@ -1,10 +1,9 @@
 /**
  * Reaches the store over HTTP and WebSockets.
  *
- * `raftctl grpc-proxy` translates the gRPC calls of etcd's clients into requests to the store's JSON gateway. This is
- * its `Upstream`, which sends those requests. An error of the store is passed on as a `GrpcError`. A failed connection
- * becomes one too, with a text that etcd's clients know. It matters which text: a client may repeat a write that was
- * never sent, but not one whose connection was lost after sending.
+ * An error of the store is passed on as a `GrpcError`. A failed connection becomes one too, with a text that etcd's
+ * clients know. It matters which text: a client may repeat a write that was never sent, but not one whose connection
+ * was lost after sending.
  */
 
 import { type Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";

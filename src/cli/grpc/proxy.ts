@@ -1,10 +1,8 @@
 /**
  * Serves etcd's gRPC API over HTTP/2, in front of a store.
  *
- * etcd's clients speak gRPC, and the store serves etcd's API only as JSON over HTTP and WebSockets.
- * `raftctl grpc-proxy` runs this server on the clients' machine to bridge the two. This file has the gRPC side: it
- * accepts connections, reads the metadata of each call, and sends its responses and its status. A `Translator` for each
- * connection makes the requests to the store.
+ * etcd's clients speak gRPC, and the store serves etcd's API only as JSON over HTTP and WebSockets. `raftctl
+ * grpc-proxy` runs this server on the clients' machine to bridge the two.
  */
 
 import { once, setMaxListeners } from "node:events";

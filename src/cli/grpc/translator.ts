@@ -1,10 +1,8 @@
 /**
  * Serves calls of etcd's gRPC API with the store's JSON gateway, without knowing the transport of either.
  *
- * This is the middle of `raftctl grpc-proxy`. `proxy.ts` passes it the Protocol Buffers of a call. It converts them to
- * JSON, sends that through an `Upstream`, and converts the responses back. A unary call normally becomes one request,
- * and a stream of watches or of lease renewals becomes a WebSocket. Where clients rely on behaviour of etcd that the
- * gateway lacks, such as health checks, it is added here.
+ * A unary call normally becomes one request, and a stream of watches or of lease renewals becomes a WebSocket. Where
+ * clients rely on behaviour of etcd that the gateway lacks, such as health checks, it is added here.
  */
 
 import type { Buffer } from "node:buffer";

@@ -41,7 +41,6 @@ export function parseMessage(text: string): JsonMessage {
   return json;
 }
 
-/** Reads one line of a stream. */
 export function parseResult(line: string): JsonMessage {
   return (parseMessage(line)["result"] ?? {}) as JsonMessage;
 }

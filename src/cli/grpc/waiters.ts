@@ -59,10 +59,7 @@ export class Waiters {
     this.stopping = stopping;
   }
 
-  /**
-   * Sends a call and waits for its response. If the call is canceled, this removes its waiter, as etcd does and the
-   * store does not.
-   */
+  /** Sends a call and waits for its response. If the call is canceled, this removes its waiter. */
   async wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
     const { token, signal } = caller;
     const { name = "", lease = "0" } = request as Partial<Waiter>;

@@ -1,8 +1,7 @@
 /**
  * An open WebSocket to the store, with pings, shared frames and a limit of unread messages.
  *
- * The gRPC proxy opens one for each stream of watches or of lease renewals. It pings to detect a lost connection, sends
- * requests that are ready together in one frame, and buffers the store's messages until its gRPC client has read them.
+ * The gRPC proxy opens one for each stream of watches or of lease renewals.
  */
 
 import type { Socket } from "node:net";

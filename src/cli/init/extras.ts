@@ -1,9 +1,4 @@
-/**
- * Plans the optional parts of a store: its backups and its console.
- *
- * `raftctl add` calls these functions for `--backups` and `--console`. They edit the Wrangler configuration and the
- * Worker's entry modules in memory, and the command writes the result after the user has confirmed it.
- */
+/** Plans the optional parts of a store: its backups and its console. */
 
 import type { Document } from "./document.ts";
 import { type Entry, withDefaultWrapped } from "./entry.ts";

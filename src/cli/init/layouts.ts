@@ -75,7 +75,6 @@ export function describeRegions(places: readonly Region[]): string {
   );
 }
 
-/** Says where the data is, how long a write takes, and which losses a group survives. */
 export function describeLayout(layout: Layout): string {
   const spares = spareRegionsOf(layout);
   const repair = spares.length === 0 ? "" : ` A repair may copy it to ${describeRegions(spares)}.`;

@@ -1,9 +1,9 @@
 /**
  * Gives a project this package in a form that installs on any machine, without a build.
  *
- * `raftctl init` and `raftctl add` put durable-raft into the project's `package.json`. If this program came from a
- * registry, the project gets the same version range. Otherwise a path would work only on this machine, so the package
- * is packed into a tarball in the project's folder `vendor`. `--from` names another source.
+ * If this program came from a registry, the project gets the same version range. Otherwise a path would work only on
+ * this machine, so the package is packed into a tarball in the project's folder `vendor`. `--from` names another
+ * source.
  */
 
 import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
@@ -38,7 +38,6 @@ export function findPackage(): string {
   throw new Error("This command needs the files of the package durable-raft, but this program is outside of it.");
 }
 
-/** @param from the source that the user has named */
 export function chooseSource(from: string | undefined, packagePath = findPackage()): Source {
   const named = from ?? registryRangeOf(packagePath);
   if (named === undefined) {

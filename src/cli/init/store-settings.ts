@@ -1,9 +1,8 @@
 /**
  * Adds the store's settings to each environment of a Wrangler configuration.
  *
- * `raftctl add` needs a binding, a migration, compatibility flags, limits and variables. Wrangler lets an environment
- * inherit some of these from the top level, but not others. So the functions here work on one `Scope` at a time, and
- * write a setting only where it would not be inherited.
+ * Wrangler lets an environment inherit some settings from the top level, but not others. So the functions here work on
+ * one `Scope` at a time, and write a setting only where it would not be inherited.
  */
 
 import { missingFlags, storeLimits as limits } from "../../config/defaults.ts";

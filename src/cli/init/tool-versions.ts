@@ -1,9 +1,8 @@
 /**
  * Checks that a project's tools and settings are recent enough for the store, and for replicated classes.
  *
- * `raftctl add` refuses a Wrangler that is too old, and warns of the rest. "The pool" is
- * `@cloudflare/vitest-pool-workers`, which runs a project's tests in a Workers runtime of its own. The version that
- * counts is the one that the project has after its next installation.
+ * "The pool" is `@cloudflare/vitest-pool-workers`, which runs a project's tests in a Workers runtime of its own. The
+ * version that counts is the one that the project has after its next installation.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -85,7 +84,6 @@ function hasNodeCompat({ all: { compatibility_date: date = "", compatibility_fla
   return date >= nodeCompatDates[flags.includes("nodejs_compat") ? "withFlag" : "byDefault"];
 }
 
-/** Whether the project's Wrangler has this version or a later one. */
 export function hasWrangler(project: string, oldest: string): boolean {
   return versionBelow(project, "wrangler", oldest) === undefined;
 }

@@ -1,11 +1,10 @@
 /**
  * Holds a lock or a leadership in either store, and signals its loss in time.
  *
- * `raftctl lock` and `raftctl elect` call `hold`, with durable-raft or etcd as the store. The holder has a key with a
- * lease, and another client can take over as soon as that lease expires. Waiting for the store to report the expiry
- * would be too late, because the store may be unreachable. So a `Tenure` renews the lease, and counts the time since
- * the last renewal by this machine's clocks (`term.ts`). Its signal `lost` aborts early enough to end the work before
- * the lease expires, or at once if the key is deleted.
+ * The holder has a key with a lease, and another client can take over as soon as that lease expires. Waiting for the
+ * store to report the expiry would be too late, because the store may be unreachable. So a `Tenure` renews the lease,
+ * and counts the time since the last renewal by this machine's clocks (`term.ts`). Its signal `lost` aborts early
+ * enough to end the work before the lease expires, or at once if the key is deleted.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -63,7 +62,6 @@ export async function hold(
   throw new RaftError("lock_not_held", `The ${noun} was lost: ${cause}.`);
 }
 
-/** Renews a lease until it is ended or lost. */
 export class Tenure {
   /**
    * The time of the last successful renewal, and the TTL. Together they give the time until which the lease is certain

@@ -1,10 +1,9 @@
 /**
  * Runs a command under a lock, so that none of its processes outlives the lock.
  *
- * `raftctl lock NAME -- COMMAND` calls this once it is the holder. The command can start other processes, and all of
- * them together are the work (`work.ts`). The lock is kept until the whole work has ended, or with `--leave-background`
- * until the command itself has. If the lock is lost first, the work gets SIGTERM and then SIGKILL. A second process,
- * the guard (`guard.ts`), does the same if raftctl itself is killed or stopped.
+ * The lock is kept until the whole work (`work.ts`) has ended, or with `--leave-background` until the command itself
+ * has. If the lock is lost first, the work gets SIGTERM and then SIGKILL. A second process, the guard (`guard.ts`),
+ * does the same if raftctl itself is killed or stopped.
  */
 
 import type { ChildProcess } from "node:child_process";

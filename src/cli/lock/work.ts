@@ -4,7 +4,7 @@
  * The command of `raftctl lock` and all its descendants are called its work. None of them may outlive the lock.
  * Following the parents of processes is not enough, because a daemon leaves its parent and its session, and may clear
  * its environment. So the command also gets a mark, a number that Linux passes on to every descendant (`withMark` in
- * `processes.ts`). Both raftctl and its guard process (`guard.ts`) keep a `Work`.
+ * `processes.ts`).
  */
 
 import { spawnSync } from "node:child_process";

@@ -2,8 +2,7 @@
  * Reads the keys and leases of a file that `etcdctl snapshot save` has written.
  *
  * Such a file is a copy of etcd's bbolt database, with the retained history of each key. The server can't read it. So
- * `raftctl restore` converts it to a temporary export, this store's own backup format, with the newest value of each
- * key, and restores that.
+ * `raftctl restore` converts it to a temporary export with the newest value of each key, and restores that.
  */
 
 import { createHash } from "node:crypto";

@@ -1,10 +1,9 @@
 /**
  * Warns of the receipts that stay in the source when a prefix moves.
  *
- * A receipt is a private key below `_raft/` with the result of a transaction or of `once`, by which a repeated call
- * does not run twice. It is stored under a name that the application has chosen. `raftctl restore --only acme/` into
- * another group takes along only the receipts whose names begin with `acme/`. So this looks in the source for receipts
- * whose names belong to no folder of keys.
+ * The receipt of a transaction or of `once` is stored under a name that the application has chosen. `raftctl restore
+ * --only acme/` into another group takes along only the receipts whose names begin with `acme/`. So this looks in the
+ * source for receipts whose names belong to no folder of keys.
  */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";

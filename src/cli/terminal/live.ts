@@ -15,7 +15,6 @@ export interface Frame {
 
 /** The size of a terminal that reports none. */
 const endless = 10_000;
-/** The update interval for idle content. */
 const idleMs = 60_000;
 
 /** Shows the frames that `read` returns until `signal` aborts. */

@@ -32,7 +32,6 @@ export class Progress {
     process.stderr.write(`\r\u001B[K${line}`);
   }
 
-  /** Removes the progress. */
   end(): void {
     if (this.isShown) process.stderr.write("\r\u001B[K");
     this.isShown = false;

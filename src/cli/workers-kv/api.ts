@@ -1,9 +1,4 @@
-/**
- * Sends requests to Cloudflare's REST API within its rate limits.
- *
- * `raftctl sync-kv` reads and writes Workers KV through this class. It waits before a request that would exceed a
- * limit, and retries transient failures.
- */
+/** Sends requests to Cloudflare's REST API within its rate limits. */
 
 import { backoffMs } from "../../support/backoff.ts";
 import { warnOfPlainText } from "../../client/base/arguments.ts";

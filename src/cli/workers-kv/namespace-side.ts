@@ -1,10 +1,10 @@
 /**
  * Reads and writes a namespace of Workers KV through Cloudflare's REST API.
  *
- * This is the Workers KV `Side` of `raftctl sync-kv`. The API allows only 1,200 requests in five minutes, so values are
- * read in bulk where possible. But a bulk read returns text: it damages binary values, and may drop a byte order mark
- * at the start of a value. So a key is read again by itself, as bytes, if its text shows damage, if an earlier run has
- * seen such a mark in it, or if the namespace is small.
+ * The API allows only 1,200 requests in five minutes, so values are read in bulk where possible. But a bulk read
+ * returns text: it damages binary values, and may drop a byte order mark at the start of a value. So a key is read
+ * again by itself, as bytes, if its text shows damage, if an earlier run has seen such a mark in it, or if the
+ * namespace is small.
  */
 
 import type { Json } from "../../client/index.ts";

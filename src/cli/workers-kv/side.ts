@@ -1,9 +1,4 @@
-/**
- * The interface of the two sides of a move: a namespace of Workers KV, and a prefix of the store.
- *
- * `raftctl sync-kv` copies keys from one side to the other, in either direction, and `sync.ts` reads and writes both
- * through `Side`.
- */
+/** The interface of the two sides of a move: a namespace of Workers KV, and a prefix of the store. */
 
 import { createHash } from "node:crypto";
 import type { Json } from "../../client/index.ts";

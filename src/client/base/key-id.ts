@@ -43,8 +43,8 @@ export function rangeOf({
 }
 
 /**
- * Returns a "companion": the private key `_raft/{name}/{rest}`, with `%` and `/` in the name escaped. A token that may
- * write the key `name` may write its companions too.
+ * Returns the companion `_raft/{name}/{rest}`, with `%` and `/` in the name escaped. A token that may write the key
+ * `name` may write its companions too.
  */
 export function companionOf(name: KeyId, rest: string): Uint8Array {
   return keyOf(

@@ -1,9 +1,8 @@
 /**
  * Signals that end with another signal, or after a time.
  *
- * A `Limit` gives one call, attempt or stream an `AbortSignal` that is aborted by an outer signal, by a timer, or by
- * hand. Its owner releases it when the work is done, which removes the timer and the listener on the outer signal. The
- * helpers for pauses and retries build on it.
+ * The owner of a `Limit` releases it when the work is done, which removes the timer and the listener on the outer
+ * signal.
  */
 
 /** A timer with a longer delay fires at once. */
@@ -19,7 +18,6 @@ export class Limit {
   readonly #outer: AbortSignal | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** Call `release` when the work is done. */
   constructor(outer: AbortSignal | undefined, ms?: number) {
     // Vue wraps objects in proxies, which have no private members, but leaves a sealed object and its parts alone.
     Object.seal(this);

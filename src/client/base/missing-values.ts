@@ -2,8 +2,7 @@
  * Finds the options that are present but have no value, where leaving them out would select more than the caller meant.
  *
  * `ifRevision: entry?.modRevision` is undefined for a missing key, and `prefix: prefixes[user]` for an unknown user. If
- * they counted as absent, the write would have no condition, and the list would have every key. The client and the
- * binding's RPC methods both refuse what this module finds.
+ * they counted as absent, the write would have no condition, and the list would have every key.
  */
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,6 +1,5 @@
 /** Reaches Cloudflare's runtime from code that also runs, and is bundled, elsewhere. */
 
-/** The part of `cloudflare:workers` that the client uses. */
 interface WorkersModule {
   readonly env?: Readonly<Record<string, unknown>>;
   readonly exports?: Readonly<Record<string, unknown>>;

@@ -2,8 +2,7 @@
  * Finds the increment that has left its bounds, because the store's refusal has only a code.
  *
  * If a sum would pass its `min` or `max`, the store refuses the whole transaction with `number_below_min` or
- * `number_above_max`. The client and the binding use these functions to add the key, the amount and the bound to that
- * error's `facts`.
+ * `number_above_max`.
  */
 
 import { bytesOf, textOf } from "./bytes.ts";

@@ -2,8 +2,7 @@
  * Translates between the keys of a collection and those of the store.
  *
  * A collection's key `42` is stored as its prefix and that key, such as `orders/42`. The store sorts keys as bytes, so
- * `9` would come after `10`. With `keyType: "number"`, numbers are therefore padded to 16 digits. `Collection` uses
- * this class for single keys, and for the ranges of lists and watches.
+ * `9` would come after `10`. With `keyType: "number"`, numbers are therefore padded to 16 digits.
  */
 
 import { invalid } from "../base/arguments.ts";
@@ -65,7 +64,6 @@ export class CollectionKeys {
     return notPadded(stored);
   }
 
-  /** The range of a list. */
   range({ prefix = "", start = "", end = "" }: Selection): { prefix: string; start?: string; end?: string } {
     return {
       prefix: this.#part(prefix),

@@ -2,8 +2,7 @@
  * Converts between the values of a schema and their stored JSON.
  *
  * A collection validates each value with the user's Standard Schema, such as one of Zod. A schema turns an input into
- * an output, and may strip, fill or convert fields on the way. `Collection` calls `encode` for a write, and `decode`
- * for a read.
+ * an output, and may strip, fill or convert fields on the way.
  *
  * The input may have a secret that the schema removes, so the stored JSON is derived from the output alone. Each read
  * passes that JSON through the schema again. So a write first proves that this gives the same output, and is refused as

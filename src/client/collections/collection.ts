@@ -1,10 +1,4 @@
-/**
- * The keys below a prefix, whose JSON values have one schema.
- *
- * `raft.collection(prefix, schema)` returns a `Collection`. Its methods mirror those of the client, and call them. They
- * add the prefix to each key (`collection-keys.ts`), and pass each value through the schema (`collection-schema.ts`).
- * `in(tx)` offers the same within a transaction.
- */
+/** The keys below a prefix, whose JSON values have one schema. */
 
 import { checkArguments, checked, invalid } from "../base/arguments.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";
@@ -69,7 +63,6 @@ function revised(earlier: types.Operation | undefined, operation: types.Operatio
   return { put: { ...kept, ...content } };
 }
 
-/** The methods of the client that a collection calls. */
 interface Store {
   get(key: string, options?: types.GetOptions & CallOptions): Promise<types.ClientEntry | null>;
   getMany(keys: string[], options?: types.GetOptions): Promise<(types.ClientEntry | null)[]>;

@@ -1,10 +1,7 @@
 /**
  * Calls the routes of leases, locks and elections.
  *
- * These functions implement the methods of `RaftClient` that make a single call, such as `grantLease`, `lock`,
- * `renewLock` and `resign`. Locks and elections are both queues of "waiters", which are keys with a lease, and the
- * first waiter holds the lock or leads. So they share these functions, and `words` has their differences. `withLock`
- * and the like are in `place.ts`.
+ * Locks and elections are both queues of waiters, so they share these functions.
  */
 
 import type { Api } from "../transport/api.ts";

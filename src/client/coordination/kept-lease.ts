@@ -1,14 +1,12 @@
 /**
  * Renews a lease until its work is done, and signals its loss in time.
  *
- * `withLease`, `withLock`, `withLeadership`, `withPermit` and `once` run the caller's work under a lease. If renewals
- * fail, the store ends that lease and may give the lock to another caller. The work must have stopped by then. So a
- * `Keeper` renews the lease after each third of its TTL, and aborts the work's signal when 85% of the TTL has passed
- * without a successful renewal.
+ * If renewals fail, the store ends the lease and may give the lock to another caller. The work must have stopped by
+ * then. So a `Keeper` renews the lease after each third of its TTL, and aborts the work's signal when 85% of the TTL
+ * has passed without a successful renewal.
  *
- * The caller's "place", the key by which it holds the lock, the leadership or the permit, can also be deleted by
- * another client. The keeper watches that key too. After the work, it revokes the lease, and throws if either was lost
- * before.
+ * Another client can also delete the key of the caller's place. The keeper watches that key too. After the work, it
+ * revokes the lease, and throws if either was lost before.
  */
 
 import type { Api, Released } from "../transport/api.ts";

@@ -1,9 +1,8 @@
 /**
  * Encodes the outcome of `once`: the result of its work, or the reason why that was not stored.
  *
- * `once.ts` stores this text in the key of its name, and every caller gets its result from it. The text is JSON with
- * either `result` or `error`, so that all callers learn of a result that could not be stored, instead of running the
- * work again.
+ * The outcome is JSON with either `result` or `error`, so that all callers learn of a result that could not be stored,
+ * instead of running the work again.
  */
 
 import { maxValueBytes, utf8 } from "../base/bytes.ts";

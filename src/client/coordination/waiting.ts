@@ -1,10 +1,4 @@
-/**
- * The shared parts of the calls that wait for a place.
- *
- * A place is a caller's entry in the queue of a lock, an election or a semaphore, or its claim to run the work of
- * `once`. A `Contender` describes the place that a caller wants. `place.ts`, `once.ts` and the fallback for older
- * servers use this module.
- */
+/** The shared parts of the calls that wait for a place. */
 
 import type { Api } from "../transport/api.ts";
 import { endedError, isTransient, RaftError } from "../base/errors.ts";

@@ -15,7 +15,6 @@ import type { Bytes, ClientEntry, Compare, ListOptions } from "../base/types.ts"
 import type { Api } from "../transport/api.ts";
 import type { CallOptions } from "../transport/http.ts";
 
-/** The result of one request. */
 interface Found {
   /** The store's latest revision. */
   readonly revision: number;

@@ -1,9 +1,7 @@
 /**
- * The loop over the pages of a list, for the client, collections and transactions.
+ * The loop over the pages of a list.
  *
- * A list can be awaited for its first page, or iterated for the entries of all pages. `listing` builds that object from
- * a function that reads one page. It reads all later pages at the revision of the first, so that a loop sees one state,
- * and ends after `maxEntries`.
+ * All later pages are read at the revision of the first, so that a loop sees one state.
  */
 
 import { invalid } from "../base/arguments.ts";

@@ -19,7 +19,6 @@ export class CallOrder {
   /** The keys whose current calls are on the stack. */
   readonly #running: KeyId[] = [];
 
-  /** The keys with calls that have not ended. */
   keys(): KeyId[] {
     return [...this.#queues.keys()];
   }

@@ -2,11 +2,10 @@
  * Decides whether a transaction repeats one that a token with other prefixes has committed under the same idempotency
  * key.
  *
- * A transaction with an idempotency key stores its result in a receipt (`receipt.ts`). Suppose that the server finds a
- * receipt that another token has written. That token may be this caller's predecessor, and then the call is a
- * repetition. Or it may belong to another tenant that chose the same key. If the tokens' prefixes don't settle this,
- * the server returns the receipt as a "candidate". `optimistic.ts` then runs the function without committing, and the
- * keys that it uses decide.
+ * Suppose that the server finds a receipt that another token has written. That token may be this caller's predecessor,
+ * and then the call is a repetition. Or it may belong to another tenant that chose the same key. If the tokens'
+ * prefixes don't settle this, the server returns the receipt as a "candidate". The client then runs the function
+ * without committing, and the keys that it uses decide.
  */
 
 import { hasCode, RaftError } from "../base/errors.ts";
@@ -17,7 +16,6 @@ import type { Api } from "../transport/api.ts";
 import type { Call } from "./commit.ts";
 import type { TransactionRun } from "./transaction.ts";
 
-/** A receipt of another token. The tokens alone don't show the server whether this call repeats its transaction. */
 export interface Candidate {
   readonly revision: number;
   /** The keys that both tokens could write, as far as the server knows. */

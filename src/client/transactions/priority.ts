@@ -8,7 +8,7 @@
  * request to arrive gets it, however distant its sender is.
  *
  * Priority affects only which caller wins. The compares of the reads still protect each commit, so a priority key may
- * expire or be unavailable without harm. `optimistic.ts` and `update-queue.ts` use this module.
+ * expire or be unavailable without harm.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -30,7 +30,6 @@ const maxPriorityMs = 15_000;
 const pauseStepMs = 250;
 const maxPauseMs = 3000;
 
-/** The lost conflicts and the priority keys of one call. */
 export class Priority {
   /** False once the store has forbidden the priority keys to this token. */
   areAllowed = true;

@@ -1,9 +1,7 @@
 /**
  * Chains the steps of several updates of a key into one commit, in which each has a revision of its own.
  *
- * `update-queue.ts` collects the concurrent updates of one key, and runs their functions in order. What one function
- * makes of the value is a "step". A `Round` turns these steps into the lines of one batch, each of which succeeds only
- * if the one before has. It then derives each caller's outcome from the results.
+ * A `Round` turns the steps into the lines of one batch, each of which succeeds only if the one before has.
  */
 
 import { type Commit, hasSucceeded } from "./commit.ts";
@@ -26,7 +24,6 @@ export interface Step {
 
 export type Outcome = Pick<Step, "result" | "error">;
 
-/** One caller's step in a round. */
 export interface Link<Caller> {
   readonly caller: Caller;
   readonly step: Step;

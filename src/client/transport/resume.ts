@@ -1,10 +1,4 @@
-/**
- * Reads a stream of messages, and reconnects after each temporary failure.
- *
- * Watches and observers of elections wrap their connections in `resume`, so that once they have started, an outage does
- * not end them. They provide the function that opens a connection at the right position, and this module decides when
- * to retry and when to give up.
- */
+/** Reads a stream of messages, and reconnects after each temporary failure. */
 
 import { backoffMs } from "../../support/backoff.ts";
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";

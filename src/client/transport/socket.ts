@@ -1,10 +1,9 @@
 /**
  * Opens a WebSocket wherever the client runs, and reads its messages one after the other.
  *
- * Watches and the `Pipeline` of commands use it. Workers open a WebSocket with `fetch`, other runtimes with a
- * constructor, and some can't send a token with it or have none at all. In those cases `openSocket` returns undefined,
- * and the caller falls back to HTTP. A `Socket` buffers the messages until they are read, and its `Pinger` acknowledges
- * only those that have been.
+ * Workers open a WebSocket with `fetch`, other runtimes with a constructor, and some can't send a token with it or have
+ * none at all. In those cases `openSocket` returns undefined, and the caller falls back to HTTP. A `Socket` buffers the
+ * messages until they are read, and its `Pinger` acknowledges only those that have been.
  */
 
 import { addressOf, type ApiRequest, headersOf, type Server } from "./http.ts";

@@ -1,10 +1,8 @@
 /**
  * A watch that begins with the current entries, and starts over when it can't continue without a gap.
  *
- * `raft.watch({ initial: true })` returns an `InitialWatch`, for a "reader" that keeps a copy of some keys, such as a
- * cache or a page in a browser. It opens a plain watch (`watch.ts`), lists the keys at the revision where that watch
- * starts, and then passes its changes on. If the history no longer has the next changes, it sends `reset` and lists the
- * keys again. Each change has an id from which a later watch can resume, even in the middle of the list.
+ * It serves a "reader" that keeps a copy of some keys, such as a cache or a page in a browser. Each change has an id
+ * from which a later watch can resume, even in the middle of the current entries.
  */
 
 import type { Api } from "../transport/api.ts";

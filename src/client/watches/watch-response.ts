@@ -1,10 +1,8 @@
 /**
  * Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2).
  *
- * An application's route returns `watchResponse(request, raft, { prefix })`, so that a page can follow some keys
- * without a token for the store. The response opens a watch with `initial`, sends the current entries and then their
- * changes, and reads only as fast as the browser does. Each connection starts from the current entries, because a
- * visitor must not be able to ask for the history.
+ * This lets a page follow some keys without a token for the store. Each connection starts from the current entries,
+ * because a visitor must not be able to ask for the history.
  */
 
 import { encodeBase64 } from "../../bytes/base64.ts";
@@ -42,7 +40,6 @@ const keepAliveMs = 15_000;
  * unnoticed. If it is still there, it reconnects.
  */
 const maxUntakenIntervals = 8;
-/** How long the browser waits before it reconnects. */
 const retryMs = 1000;
 const retryAfterFailureMs = 5000;
 

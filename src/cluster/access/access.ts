@@ -1,9 +1,8 @@
 /**
  * The rights of a caller: its role, its groups, and the keys that it may read and write.
  *
- * Authorization converts a token, a JWT, an etcd user or the props of a binding to an `Access`. It travels in the
- * `Target` of each call, and `guard.ts` checks commands and queries against it. A caller with `API_TOKEN` has no
- * `Access` at all, so `undefined` means that everything is allowed.
+ * Authorization converts a token, a JWT, an etcd user or the props of a binding to an `Access`. A caller with
+ * `API_TOKEN` has no `Access` at all, so `undefined` means that everything is allowed.
  *
  * A request can wait for longer than its token is valid. So an `Access` can renew itself from the token's record, and
  * long requests check it again.
@@ -59,7 +58,7 @@ export interface Grant {
   readonly scope: string;
 }
 
-/** A grant with the ranges of keys that follow from it. A `Target` without an `Access` may do everything. */
+/** A grant with the ranges of keys that follow from it. */
 export interface Access extends Grant {
   /** The keys that it may read and those that it may write. Null for all. */
   readonly reads: Ranges | null;
@@ -71,9 +70,8 @@ export interface Access extends Grant {
   /** The groups that the caller could use until they were deleted. */
   readonly deletedGroups?: readonly string[];
   /**
-   * The first epoch that the caller may read, for each group name that a deleted group had before. An epoch is a number
-   * that distinguishes the groups that have had one name. A node that has missed the deletion has an earlier epoch, and
-   * must not show this caller the old data.
+   * The first epoch that the caller may read, for each group name that a deleted group had before. A node that has
+   * missed the deletion has an earlier epoch, and must not show this caller the old data.
    */
   readonly epochs?: ReadonlyMap<string, number>;
   /**
@@ -94,8 +92,8 @@ export interface Access extends Grant {
    */
   readonly prefixesOfName?: (name: string) => Promise<readonly Grant["prefixes"][]>;
   /**
-   * The prefixes that its token had before. They grant nothing. But the stored results of its earlier transactions, the
-   * receipts, may be below them, and a repeated transaction has to find those.
+   * The prefixes that its token had before. They grant nothing. But the receipts of its earlier transactions may be
+   * below them, and a repeated transaction has to find those.
    */
   readonly formerPrefixes?: readonly Uint8Array[];
 }
@@ -186,7 +184,6 @@ export function forbidden({ name, scope }: Access, what: ErrorMessage, facts = {
   return new ApiError("forbidden", message, { facts });
 }
 
-/** Whether all keys of a span are in the ranges. */
 export function covers(ranges: Ranges | null, span: KeySpan): boolean {
   return ranges === null || coversRange(ranges, keyRange(span));
 }

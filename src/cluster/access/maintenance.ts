@@ -2,8 +2,7 @@
  * `RAFT_MAINTENANCE`, which keeps applications out while an operator restores or moves a deployment.
  *
  * With `true`, the store is closed: it serves only `API_TOKEN`, and lets a client's running `once` store its result.
- * With `"all"`, replicated objects are closed too. The entry points of the API, the bindings and the objects call the
- * `refuse…` functions.
+ * With `"all"`, replicated objects are closed too.
  */
 
 import type { Env } from "../../env.ts";

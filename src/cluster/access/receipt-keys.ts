@@ -1,9 +1,8 @@
 /**
  * The keys and content types of the receipts of transactions.
  *
- * When the client runs a `transaction` with an idempotency key, it stores the result in a private key, the receipt. A
- * repeated call finds the receipt, and does not run again. Usually the receipt is at the shared key, below a name that
- * one of the caller's prefixes covers, so any token with that prefix can read it.
+ * Usually a receipt is at the shared key, below a name that one of the caller's prefixes covers, so any token with that
+ * prefix can read it.
  *
  * Suppose that a token has the prefixes `a/` and `b/`. Its result may contain values of `b/`, which a token with only
  * `a/` must not see. So its receipt goes to an author's key, which ends with a digest of all its prefixes. The shared

@@ -1,9 +1,8 @@
 /**
  * Decides what the stored receipts of an idempotency key mean for a caller.
  *
- * A receipt is the stored result of a client's transaction (see `receipt-keys.ts`). Before the client runs a
- * transaction, the route for receipts reads those with the same idempotency key, and `ReceiptMatcher` checks each one.
- * It is either the caller's own first attempt, or unrelated, because another tenant has chosen the same key.
+ * A receipt with the same idempotency key is either the caller's own first attempt, or unrelated, because another
+ * tenant has chosen the same key.
  *
  * The prefixes alone don't always tell. A token that has replaced a narrower one looks like a tenant whose prefixes
  * include another's: the first must not run the transaction again, and the second must run its own. Such a receipt is a
@@ -70,7 +69,6 @@ const refused = { prefixes: [""], isOffered: false };
  */
 const unproven = { prefixes: [], isOffered: false };
 
-/** The view of one caller on the receipts of one idempotency key. */
 export class ReceiptMatcher {
   private readonly access: Access | undefined;
   private readonly asked: ReceiptLocation;

@@ -1,8 +1,7 @@
 /**
  * The target of a request: a group, its configured nodes and a timeout.
  *
- * The methods of `ClusterClient` take a `Target` to name the group that they call. Beside the group, it carries what
- * belongs to one request, such as the caller's rights and the writes that it has sent.
+ * A target also carries what belongs to one request, such as the caller's rights and the writes that it has sent.
  */
 
 import { type Env, isIdentifier, readMembers } from "../../env.ts";
@@ -196,7 +195,6 @@ export function readOnce<Value>(known: WeakMap<object, Value>, source: object, r
   }
 }
 
-/** The same target, with a timeout of at most `limitMs`. */
 export function within(target: Target, limitMs: number): Target {
   return { ...target, timeoutMs: Math.min(target.timeoutMs, limitMs) };
 }

@@ -27,7 +27,7 @@ const rules = {
   keepDays: days,
 };
 
-/** Throws `misconfigured`, with a message that says what is invalid. */
+/** Throws `misconfigured` for an invalid plan. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan);
   return { copyEveryDays: 1, keepDays: 30, groups: ["default", "*"], classes: [], ...given };

@@ -107,7 +107,6 @@ const statusOf = {
 
 export type ErrorCode = keyof typeof statusOf;
 
-/** The HTTP status of an error. */
 export function statusOfCode(code: ErrorCode): number {
   return statusOf[code];
 }
@@ -183,7 +182,6 @@ export function groupDeleted(): ApiError {
   return new ApiError("group_deleted", "This group was deleted.");
 }
 
-/** Marks an error as ambiguous. `SentWrites` does this for all writes of the same request. */
 export function inDoubt(error: ApiError): ApiError {
   if (error.ambiguous) return error;
   const { code, headers, position, facts } = error;
@@ -192,7 +190,6 @@ export function inDoubt(error: ApiError): ApiError {
   return new ApiError(code, (advice) => `${error.messageIn(advice)} ${doubt}`, details);
 }
 
-/** The error for a request beyond the rate of its token. */
 export function rateExceeded(limit: number, position?: Position): ApiError {
   const facts = { unit: "requests_per_second", limit };
   return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, { facts, position });

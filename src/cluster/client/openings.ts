@@ -59,7 +59,6 @@ export async function openAtNode<Stream>(
   return await search.loop.run(route);
 }
 
-/** Opens the socket on which the leader takes commands. */
 export async function openAtLeader(
   nodes: NodeClient,
   target: Target,

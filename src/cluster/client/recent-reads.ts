@@ -1,10 +1,9 @@
 /**
  * Chooses the source of a read with a maximum age: the isolate's cache, a majority, or the nearest node.
  *
- * `ClusterClient.queryRecent` calls it for a read with `maxStalenessMs`. The obvious source is the nearest node. But a
- * node knows the age of its state only from the leader, and asking wakes an idle group. That costs as much as 25 quorum
- * reads, which ask a majority directly and need not wake the group. So a node is the better source only if misses of
- * the cache are frequent, and many reads share one contact with the leader.
+ * The obvious source is the nearest node. But a node knows the age of its state only from the leader, and asking wakes
+ * an idle group. That costs as much as 25 quorum reads, which ask a majority directly and need not wake the group. So a
+ * node is the better source only if misses of the cache are frequent, and many reads share one contact with the leader.
  *
  * A majority's answer is current, and can be cached for the whole age. A node's answer may already be old, so the node
  * gets half of the age, and the cache the other half.

@@ -37,8 +37,8 @@ const readingPaths: ReadonlySet<Path> = new Set([
  */
 export class SentWrites {
   /**
-   * The generation of each group that has answered the request. That number rises when a group is recovered by force,
-   * or deleted and created again. Later writes of the request must not reach such a successor.
+   * The generation of each group that has answered the request. Later writes of the request must not reach a successor
+   * of the group, after a forced recovery or a deletion.
    */
   readonly generations = new Map<string, number>();
   private readonly showsEffect: ShowsEffect;
@@ -81,7 +81,6 @@ export class SentWrites {
     return result;
   }
 
-  /** Returns the error as the client must see it. */
   qualify(error: ApiError): ApiError {
     return !error.isConclusive && this.mayHaveEffect ? inDoubt(error) : error;
   }

@@ -1,9 +1,8 @@
 /**
  * Acquires a lock or a leadership for `/locks`, `/elections` and etcd's API.
  *
- * A lock or an election is a queue of keys, the waiters, and the oldest one holds the lock or leads. `Place` enters
- * such a queue and waits. `acquire` chooses the waiter's key, and either attaches it to the client's lease, or creates
- * a lease that it renews during the wait. If the waiter exists from an earlier request, it gets the value of this one.
+ * The waiter's key gets either the client's lease, or a new lease that is renewed during the wait. If the waiter exists
+ * from an earlier request, it gets the value of this one.
  */
 
 import { newWaiterId } from "../../kv/waiter-id.ts";

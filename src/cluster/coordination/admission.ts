@@ -1,10 +1,8 @@
 /**
  * Waits until a waiter is admitted, by watching the deletions ahead of it.
  *
- * A waiter is a key in the queue of a lock, an election or permits, and `Place` calls these functions once it has
- * entered. They read the waiter's rank, which is the number of older keys and the two nearest ones, and then watch for
- * deletions. Far back in the queue of a lock, a waiter watches one key at any node. Near the front it watches at the
- * leader, which knows first that the lock is free.
+ * Far back in the queue of a lock, a waiter watches one key at any node. Near the front it watches at the leader, which
+ * knows first that the lock is free.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";

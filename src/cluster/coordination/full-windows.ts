@@ -2,8 +2,8 @@
  * Remembers the windows of rate limits that have refused a call, so that the isolate refuses a flood by itself.
  *
  * A client beyond its limit may go on sending thousands of calls, and each would cost a call to the leader. A refusal
- * lists the window's uses, which are the admitted costs with the time for which each still counts. From those,
- * `LimitCall` can compute further refusals without the store. It never admits a call from memory.
+ * lists the window's uses, which are the admitted costs with the time for which each still counts. From those, the
+ * isolate can compute further refusals without the store. It never admits a call from memory.
  */
 
 import type { LimitCommand, LimitUse, LimitWindow } from "../../kv/model.ts";

@@ -1,10 +1,4 @@
-/**
- * Reports the first waiter of a queue, and each change of it or its value.
- *
- * This serves the observers of an election, in the HTTP API, the bindings and etcd's API. The candidates are keys in a
- * queue, and the oldest one leads. The observer reads that key and watches it. When it is deleted, the observer reads
- * the queue again.
- */
+/** Reports the first waiter of a queue, and each change of it or its value. */
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { Item } from "../../kv/model.ts";

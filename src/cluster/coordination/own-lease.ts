@@ -1,10 +1,10 @@
 /**
  * Renews the lease that a request has created for its waiter.
  *
- * A client can wait for a lock without a lease, and name only a TTL. The Worker then renews the lease of its key, the
- * waiter, until the lock is free. The new holder must get the whole TTL, but a renewal at that moment would delay each
- * handover by a write. So near the front of the queue, each renewal adds a margin to the TTL. If the lock becomes free
- * while the margin lasts, the request can respond at once.
+ * A client can wait for a lock without a lease, and name only a TTL. The Worker then renews the waiter's lease until
+ * the lock is free. The new holder must get the whole TTL, but a renewal at that moment would delay each handover by a
+ * write. So near the front of the queue, each renewal adds a margin to the TTL. If the lock becomes free while the
+ * margin lasts, the request can respond at once.
  *
  * A Worker whose clock lags can overstate the TTL by that lag, but it decides neither the order nor the fencing tokens.
  */

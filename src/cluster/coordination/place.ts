@@ -2,9 +2,8 @@
  * The way into a queue, for every API: a request enters, waits until it is admitted, and cleans up if its client has
  * departed.
  *
- * Locks, elections and permits are queues of keys, ordered by the revisions of their creation. Each key is a waiter,
- * also that of a holder, and that revision is its token. A `Place` is one request's spot in such a queue. Its queue
- * position is its waiter with the number of waiters ahead.
+ * Locks, elections and permits are queues of keys, ordered by the revisions of their creation. The revision of a
+ * waiter's creation is its token.
  *
  * The oldest `slots` places are admitted: one for a lock or an election, and several for permits. No key can join ahead
  * of an existing one, so an admitted place stays admitted.

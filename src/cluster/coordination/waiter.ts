@@ -1,9 +1,4 @@
-/**
- * The waiters of a queue, as reads of their keys show them.
- *
- * A lock or an election is a queue of keys under one prefix, and each key is a waiter. The holder is a waiter too, the
- * oldest one. `WaitQueue` reads the keys, and returns these types.
- */
+/** The waiters of a queue, as reads of their keys show them. */
 
 import type { Item, LeaseId } from "../../kv/model.ts";
 import type { Found } from "../base/answers.ts";
@@ -34,7 +29,6 @@ export interface QueueMoment {
   readonly position: Position;
 }
 
-/** The rank of a waiter in the queue. */
 export interface Rank extends QueueMoment {
   /** Without its value. Undefined if the waiter is gone. */
   readonly waiter: Waiter | undefined;
@@ -44,13 +38,11 @@ export interface Rank extends QueueMoment {
   readonly ahead: number;
 }
 
-/** The queue position of a caller. */
 export interface QueuePosition extends QueueMoment, Pick<Rank, "ahead"> {
   /** Undefined if the caller is refused. */
   readonly waiter: Waiter | undefined;
 }
 
-/** A waiter whose lease was renewed. */
 export interface Renewed extends QueueMoment, Pick<Rank, "ahead"> {
   readonly waiter: WaiterName;
   readonly ttlMs: number;
@@ -65,7 +57,6 @@ export interface QueueRank extends QueueMoment {
 
 const nothing = new Uint8Array(0);
 
-/** The waiter that a key represents. */
 export function waiterOf(item: Item): Waiter {
   const { key, createRevision: token, lease, modRevision, metadata } = item;
   return { key, token, lease, modRevision, value: item.value ?? nothing, metadata };

@@ -3,8 +3,7 @@
  *
  * The store has no command for a copy. So the Worker reads a page of keys, plans what to do with each (`plan.ts`), and
  * proposes one transaction, whose compares check that the plan still holds. If another client has changed a compared
- * key meanwhile, the whole transaction is refused, and the Worker plans again with fewer keys. `nextPage` in `copy.ts`
- * calls this for each page.
+ * key meanwhile, the whole transaction is refused, and the Worker plans again with fewer keys.
  */
 
 import { encodeCommand } from "../../kv/command-codec.ts";

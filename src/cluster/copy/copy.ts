@@ -1,9 +1,8 @@
 /**
  * The pages of a copy or a move: first the keys, then the results of `once`, limits and receipts of their prefix.
  *
- * The HTTP API and the bindings call `nextPage` until it returns no cursor. The client stores those results below
- * `_raft/`, under names that begin like the application's keys. They are the companions of a prefix. If they stayed
- * behind, work that has run under the old prefix could run again under the new one.
+ * Those results are the companions of the prefix. If they stayed behind, work that has run under the old prefix could
+ * run again under the new one.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";

@@ -16,7 +16,6 @@ import type { GroupMarks } from "../../protocol/membership.ts";
 import { awaitUpTo } from "../../support/time.ts";
 import { bucketIsSilent, findObstacle, type Clearance, type Surroundings, unfinishedRestore } from "./obstacles.ts";
 
-/** The node behind a gate. */
 export interface GatedStore extends Surroundings {
   readonly sql: SqlStorage;
   marks(): GroupMarks | undefined;

@@ -1,9 +1,8 @@
 /**
  * Posts the changes of a deployment's health to a webhook.
  *
- * The cron trigger calls `announceHealth`. It surveys all groups, and compares their findings with those that were last
- * posted, which the deployment's monitor object keeps. If something differs, it surveys again a few seconds later, so
- * that a brief election raises no alert.
+ * The monitor keeps the findings that were last posted. If a survey differs from them, it is repeated a few seconds
+ * later, so that a brief election raises no alert.
  */
 
 import { type Env, hasStore } from "../../env.ts";

@@ -21,9 +21,8 @@ export interface BackupState {
 }
 
 /**
- * The facts about a group that are needed to assess its backups. `epoch` distinguishes it from a deleted group of the
- * same name. `firstMs`, the earliest time at which its nodes have counted usage, distinguishes a new group from one
- * whose backup is overdue.
+ * The facts about a group that are needed to assess its backups. `firstMs`, the earliest time at which its nodes have
+ * counted usage, distinguishes a new group from one whose backup is overdue.
  */
 export interface GroupIdentity {
   readonly epoch: number;

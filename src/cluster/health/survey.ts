@@ -1,9 +1,8 @@
 /**
  * Finds the health of all groups, and takes that of an idle group of the store from the monitor.
  *
- * `GET /v1/deployment/health` and the alerts call `surveyGroups`. A deployment can have thousands of idle groups, and
- * to ask all their nodes each time would be slow and expensive. So the monitor, one unreplicated object of the
- * deployment, keeps the last report on each group. The nodes of an idle group promise to notify the monitor when they
+ * A deployment can have thousands of idle groups, and to ask all their nodes each time would be slow and expensive. So
+ * the monitor keeps the last report on each group. The nodes of an idle group promise to notify the monitor when they
  * wake.
  *
  * The report on such a group is stored with a stamp: the number of those notices, the revision of the group's entry in

@@ -2,8 +2,7 @@
  * Calls the nodes of a group directly, for their statuses or for a step of its administration.
  *
  * An ordinary request goes to the leader and is retried. Health reports, deletions and recoveries instead need to know
- * what each node says, also while there is no leader. `reportGroup` asks all members, and returns each status, or the
- * reason why it is missing.
+ * what each node says, also while there is no leader.
  */
 
 import { isLaterFormat } from "../../bytes/later-format.ts";
@@ -132,7 +131,6 @@ export function idsOf(members: readonly MemberSpecification[], role: MemberSpeci
   return members.filter((member) => member.role === role).map(({ id }) => id);
 }
 
-/** Whether the nodes include a majority of the voters. */
 export function isMajority(nodes: readonly string[], voters: readonly string[]): boolean {
   return voters.filter((id) => nodes.includes(id)).length * 2 > voters.length;
 }

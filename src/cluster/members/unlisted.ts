@@ -52,7 +52,7 @@ export async function eraseUnlisted(cluster: ClusterClient, target: Target): Pro
   );
   const hasJoined = nodes.some((id) => !target.members.some((member) => member.id === id));
   const alone = statuses.filter(isOnlyVoter).map(({ id }) => id);
-  // The record of members, an object beside the nodes, is needed to find former nodes. So it is deleted last.
+  // The record of members is needed to find former nodes. So it is deleted last.
   for (const ids of [alone, nodes.filter((id) => !alone.includes(id)), [memberRecord.node]]) {
     const missed = await eraseNodes(cluster, target, ids, epoch);
     if (missed.length === 0) continue;

@@ -1,9 +1,9 @@
 /**
  * Lists the Durable Object classes that a Worker binds, and finds the registries of their backups in the bucket.
  *
- * The objects of a replicated class (one that this library runs on Raft groups) register in the R2 bucket of the
- * backups. A `Registry` has these entries for one class of one deployment. Several deployments can use the same bucket,
- * so each one publishes the id of its registry under the name of the binding, where the others find it.
+ * The objects of a replicated class register in the R2 bucket of the backups. A `Registry` has these entries for one
+ * class of one deployment. Several deployments can use the same bucket, so each one publishes the id of its registry
+ * under the name of the binding, where the others find it.
  */
 
 import { type Env, isNamespace, localObjectBinding } from "../../env.ts";
@@ -17,8 +17,7 @@ export interface ObjectClass {
   /** The name of its binding. */
   readonly name: string;
   /**
-   * The Worker's environment with this binding as `RAFT_NODE`. Each replicated object is a Raft group, and calls with
-   * this environment reach the nodes of those groups.
+   * The Worker's environment with this binding as `RAFT_NODE`. Calls with it reach the nodes of the class's objects.
    */
   readonly env: Env;
   readonly registry: Registry;

@@ -3,8 +3,7 @@
  *
  * When an operator moves to a new deployment with the same bucket, its replicated objects begin empty until they are
  * restored. The bucket has a registry of objects for each deployment. From those, `leftBehind` finds the objects that
- * were never restored here, or that the earlier deployment has changed since. Health reports and the routes for objects
- * show them.
+ * were never restored here, or that the earlier deployment has changed since.
  */
 
 import { type ObjectClass, relativesOf, timeOfFirstBackup } from "./classes.ts";

@@ -1,10 +1,10 @@
 /**
  * Restarts a group from one survivor after the permanent loss of the majority.
  *
- * An operator names the survivor, through `raftctl recover` or the administration of a replicated object. That node
- * then becomes the only voter of a new generation of the group. Writes that it has missed are lost. So `recoverGroup`
- * first tries to prove that the recovery is wrong: it makes a linearizable read, and meanwhile asks every node that it
- * can find. It refuses if a majority is alive. Without `force`, it also refuses if another node has a newer log.
+ * The survivor becomes the only voter of a new generation of the group. Writes that it has missed are lost. So
+ * `recoverGroup` first tries to prove that the recovery is wrong: it makes a linearizable read, and meanwhile asks
+ * every node that it can find. It refuses if a majority is alive. Without `force`, it also refuses if another node has
+ * a newer log.
  */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
@@ -28,10 +28,7 @@ import type { Target } from "../access/target.ts";
 
 /** How long a majority has to respond. An election around the world is shorter. */
 const maxProofMs = 12_000;
-/**
- * How long one read of a record of members may take. A record of members is a Durable Object that lists the nodes that
- * have ever joined the group. It may be lost together with the majority.
- */
+/** How long one read of a record of members may take. The record may be lost together with the majority. */
 const maxRecordMs = 2000;
 /** These pauses give about ten calls to each node within the default timeout. */
 const firstPauseMs = 100;

@@ -1,10 +1,9 @@
 /**
  * Takes a request to the leader of its group, wherever that is.
  *
- * `RetryLoop` asks a `LeaderSearch` for each next step. Usually the isolate knows the leader, and the first attempt
- * succeeds. Otherwise the search runs a discovery, which asks all nodes for their status. If that finds no working
- * leader, the request's `LeaderMonitor` asks for an election. While enough other requests run discoveries, this one
- * waits for their result.
+ * Usually the isolate knows the leader, and the first attempt succeeds. Otherwise the search runs a discovery. If that
+ * finds no working leader, the request's `LeaderMonitor` asks for an election. While enough other requests run
+ * discoveries, this one waits for their result.
  *
  * A quiescent follower gets no heartbeats, so the leader that it names may have failed unnoticed. That is called
  * hearsay, and only a call that may be repeated relies on it.
@@ -114,7 +113,6 @@ export async function readLeaderStatus(nodes: NodeClient, target: Target): Promi
   }
 }
 
-/** The route of a request that only the leader can serve. */
 export class LeaderSearch implements Route<Answer> {
   /** Whether this search had to skip its last discovery, because enough others were running. */
   isBehindOthers = false;

@@ -1,8 +1,8 @@
 /**
  * The route of a request that any node may serve: one node after another, in rounds.
  *
- * Stale reads, watches and reads at a chosen node use it with a `RetryLoop`. A round calls the nodes in order, the
- * nearest first. If none serves the request, the loop pauses and the next round begins.
+ * A round calls the nodes in order, the nearest first. If none serves the request, the `RetryLoop` pauses and the next
+ * round begins.
  *
  * Such a node may still need the leader, for example to confirm the start of a watch. In an idle group that leader may
  * be lost unnoticed, and every node would then wait for it in vain. So beside a late attempt, the route looks for a

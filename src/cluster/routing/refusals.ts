@@ -2,8 +2,8 @@
  * Maps the refusal of a node to the next step of the Worker and the error for the client.
  *
  * A node refuses a call with a code such as `not_leader`. The table here says for each code whether another attempt can
- * help, and what the code shows about the leader. The retry policy reads it. A `final` error ends the request at once,
- * and a `failure` is what the client gets if the time runs out.
+ * help, and what the code shows about the leader. A `final` error ends the request at once, and a `failure` is what the
+ * client gets if the time runs out.
  */
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";

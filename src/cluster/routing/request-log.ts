@@ -1,9 +1,8 @@
 /**
  * Reports the failed and the slow requests of an isolate, in its log and to the monitor.
  *
- * Each request keeps a `RequestTrace`, which becomes its line. An outage can fail thousands of requests a second, so
- * all are counted, but only a few are logged. The counts and the latest lines go to the monitor, one unreplicated
- * object of the deployment, which collects them from all isolates.
+ * An outage can fail thousands of requests a second, so all are counted, but only a few are logged. The counts and the
+ * latest lines go to the monitor, which collects them from all isolates.
  */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";

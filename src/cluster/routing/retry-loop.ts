@@ -1,10 +1,9 @@
 /**
  * Makes the attempts of one request, as the retry policy decides.
  *
- * A write, a read at one node, or the opening of a stream runs in a `RetryLoop`. A `Route` chooses the node of each
- * attempt: `LeaderSearch` if only the leader can serve it, and otherwise `NodeRounds`. After a failure, the functions
- * of `retry-policy.ts` decide whether another attempt follows. The loop owns the deadline and the pauses, and builds
- * the error, which says whether a write may still take effect. docs/internals/retries.md gives an overview.
+ * A `Route` chooses the node of each attempt: `LeaderSearch` if only the leader can serve it, and otherwise
+ * `NodeRounds`. The loop owns the deadline and the pauses, and builds the error, which says whether a write may still
+ * take effect. docs/internals/retries.md gives an overview.
  */
 
 import { systemGroup } from "../../env.ts";
@@ -45,7 +44,6 @@ import { callerOf } from "./transport/caller.ts";
 import type { NodeCall, Unserved } from "./transport/node-call.ts";
 import { type ErrorMessage, spell } from "../base/advice.ts";
 
-/** A call to the leader. */
 export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" | "omitsResults" | "bounds"> {
   /** Whether the call may be sent again after an attempt whose outcome is unknown. */
   readonly repeatable: boolean;

@@ -1,12 +1,9 @@
 /**
  * Decides what a request does next, and for how long, in functions without a clock or I/O.
  *
- * `RetryLoop` makes the calls, and passes each failure here with its `RetryState`. The result is the next state, and
- * whether to retry. The kind of a call (`callKinds`) decides whether it may be repeated after an unknown outcome.
- *
- * The Worker can't tell a lost call from a slow one. So most kinds begin with a short attempt, which leaves time for
- * another, and get a longer one after each timeout. A discovery is a call to all nodes to find their leader, and its
- * time grows in the same way.
+ * The Worker can't tell a lost call from a slow one. So most kinds of calls (`callKinds`) begin with a short attempt,
+ * which leaves time for another, and get a longer one after each timeout. The time of a discovery grows in the same
+ * way.
  */
 
 import { isStartFailure } from "../../protocol/start-failure.ts";

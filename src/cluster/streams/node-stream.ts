@@ -1,9 +1,9 @@
 /**
  * One stream of messages from one node, as HTTP or as a WebSocket.
  *
- * A watch receives its events over such a stream. For HTTP, `NodeStream` splits the body into messages and detects a
- * dead node: a healthy one sends an empty part at regular intervals, so a longer silence ends the stream as broken.
- * `ResumingStream` then continues at another node. A WebSocket is only opened here, and is passed on to the client.
+ * For HTTP, `NodeStream` splits the body into messages and detects a dead node: a healthy one sends an empty part at
+ * regular intervals, so a longer silence ends the stream as broken. `ResumingStream` then continues at another node. A
+ * WebSocket is only opened here, and is passed on to the client.
  */
 
 import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";

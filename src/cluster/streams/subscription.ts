@@ -1,10 +1,8 @@
 /**
  * A stream of a state machine's messages that continues at another node if its node fails.
  *
- * `ClusterClient.subscribe` returns one, and watches of the store are built on it. The messages are opaque bytes, so
- * the stream can't know where to continue. After a failure it asks its caller for a new request (`resume`), and opens
- * that at the next node. For a caller with limited rights, `AuthorizedStream` also checks those again before it returns
- * a message.
+ * The messages are opaque bytes, so the stream can't know where to continue. After a failure it asks its caller for a
+ * new request (`resume`), and opens that at the next node.
  */
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";

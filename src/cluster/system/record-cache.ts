@@ -1,9 +1,8 @@
 /**
  * Remembers records of the system group for a few seconds, so that a request need not read them.
  *
- * Tokens and users are stored in the system group, and each request with one needs its record. The subclasses
- * `TokenDirectory`, `TokenNames` and `UserDirectory` say how to read a record. This class keeps it in the isolate,
- * renews it in the background while it is in use, and also remembers ids that were not found.
+ * Tokens and users are stored in the system group, and each request with one needs its record. This class keeps it in
+ * the isolate, renews it in the background while it is in use, and also remembers ids that were not found.
  */
 
 import { mayRememberData } from "../../support/known-data.ts";
@@ -26,7 +25,6 @@ const minBytes = 256 * 1024;
 /** The memory of an entry without its record. */
 const entryBytes = 256;
 
-/** A record, and the time at which it was read. */
 interface Known<Value> {
   readonly readAtMs: number;
   /** Undefined for an unknown id. */

@@ -1,10 +1,9 @@
 /**
  * A watch on the store that continues at another node if its node fails.
  *
- * `openWatch` subscribes to a node, and `StoreWatch` decodes the messages. The routes and bindings for watches use it,
- * and so do the waiters for a lock. A `WatchCursor` tracks the point after the last event that was read. When a node
- * fails, the watch starts again at that revision on another node, and the cursor drops the events that the reader
- * already has. So none is lost or repeated.
+ * A `WatchCursor` tracks the point after the last event that was read. When a node fails, the watch starts again at
+ * that revision on another node, and the cursor drops the events that the reader already has. So none is lost or
+ * repeated.
  */
 
 import { equalBytes } from "../../bytes/compare.ts";

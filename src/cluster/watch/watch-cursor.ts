@@ -33,7 +33,6 @@ export function seenBefore({ revision, events }: WatchPoint): number {
   return events === 0 ? revision - 1 : revision;
 }
 
-/** The id of the point. */
 export function idOf({ revision, events }: WatchPoint): string {
   return events === 0 ? `${revision - 1}` : `${revision}.${events}`;
 }

@@ -18,7 +18,6 @@ interface ChartOptions {
   /** The unit that is shown after each figure in the caption. */
   readonly unit?: string;
   readonly times: readonly number[];
-  /** Formats the figure of a line for the caption. */
   readonly figureOf?: (values: Line["values"]) => string;
 }
 

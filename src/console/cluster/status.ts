@@ -32,7 +32,6 @@ export function oldHeadingOf({ pauseMs }: { readonly pauseMs: number | null }): 
   return pauseMs === null ? "This group was idle at the last reading" : "The state of this group is unknown";
 }
 
-/** The state of a group in a word and a line. */
 export function headlineOf(state: GroupState | ObjectState): {
   readonly tone: string;
   readonly word: string;

@@ -1,9 +1,4 @@
-/**
- * The cluster view: leader, problems, latency and membership changes.
- *
- * It polls the status and the metrics of one group, and derives the rates of its charts from consecutive readings.
- * Only an admin gets the buttons that change the members.
- */
+/** The cluster view: leader, problems, latency and membership changes. */
 
 import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";

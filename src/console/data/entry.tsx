@@ -1,9 +1,7 @@
 /**
  * Shows one key with its actions.
  *
- * This panel of the console's data view opens beside the list of keys. It shows the value, which it keeps up to date
- * with a watch, and opens the editor, the history and the dialogs that change the key. At an earlier revision it only
- * offers to put the key back.
+ * A watch keeps the value up to date. At an earlier revision, the only action is to put the key back.
  */
 
 import type { VNode } from "preact";

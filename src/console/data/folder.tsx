@@ -1,9 +1,8 @@
 /**
  * Shows the keys of a folder in pages, with actions for all of them.
  *
- * The store has no folders. The console's data view calls a prefix a folder, and groups the keys below it by their next
- * `/`. A watch reloads the list when a key changes. If the token may not read the whole prefix, the list shows the
- * token's own prefixes instead. A `revision` of 0 means the present.
+ * If the token may not read the whole prefix, the list shows the token's own prefixes instead. A `revision` of 0 means
+ * the present.
  */
 
 import type { VNode } from "preact";

@@ -6,7 +6,6 @@ import { bytesOfName, matchesName } from "./names.ts";
 import { reservedKeyOf } from "./reserved.ts";
 import { type Item, itemOf } from "./store.ts";
 
-/** The state of a search. */
 export interface Matches {
   readonly items: readonly Item[];
   /** The number of keys that were compared. */

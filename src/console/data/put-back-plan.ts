@@ -7,7 +7,6 @@ import { bytesOfName, nameOf, shownName } from "./names.ts";
 import { hasPath } from "./store.ts";
 import { isConflict } from "./version.ts";
 
-/** A folder at a revision. */
 export interface PastFolder {
   readonly prefix: string;
   readonly revision: number;

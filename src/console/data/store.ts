@@ -1,9 +1,8 @@
 /**
  * Reads and writes keys of the group through the public API.
  *
- * The components of the console's data view use these functions to list, read and change keys. A key can be any bytes,
- * so they pass it as a `name`, its text form for addresses (`names.ts`). A folder is a prefix, usually one that ends
- * with `/`. Writes of a single key are in `version.ts`.
+ * A key can be any bytes, so it is passed as a `name`, its text form for addresses (`names.ts`). The store has no
+ * folders. A folder is a prefix, usually one that ends with `/`.
  */
 
 import { percent } from "../../client/base/bytes.ts";
@@ -13,7 +12,6 @@ import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
 import { reservedPrefix } from "./reserved.ts";
 
-/** A stored key as the page uses it. */
 export interface Item extends Omit<Entry, "updatedAt"> {
   readonly name: string;
   readonly updatedAt: Date | null;
@@ -37,7 +35,6 @@ export interface Listing {
   readonly prefix: string;
   /** The revision to list. 0 or missing for the present. */
   readonly revision?: number;
-  /** Begins with the last key. */
   readonly reverse?: boolean;
 }
 

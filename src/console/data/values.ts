@@ -1,9 +1,4 @@
-/**
- * Classifies values, and formats them for the page.
- *
- * A stored value can be any bytes. The console's data view uses these functions to show it as JSON, text, a picture or
- * a hex dump, and to preview it in one line.
- */
+/** Classifies values, and formats them for the page. */
 
 import { encodeHex } from "../../bytes/hex.ts";
 import type { Entry } from "../../client/index.ts";

@@ -1,10 +1,9 @@
 /**
  * The data view: folders by `/`, a key with its value, and the whole store at an earlier revision.
  *
- * This is the console's browser for keys, with the list on one side and the open key on the other. The folder, the
- * search, the key and the revision are parameters of the page's address, so each state can be linked. A revision of 0
- * means the present. While the group is unavailable, the view becomes read-only, and shows what a single node has
- * stored.
+ * The folder, the search, the key and the revision are parameters of the page's address, so each state can be linked. A
+ * revision of 0 means the present. While the group is unavailable, the view becomes read-only, and shows what a single
+ * node has stored.
  */
 
 import type { VNode } from "preact";

@@ -1,8 +1,7 @@
 /**
  * Many clients that write at the same time.
  *
- * The console's live view offers this load, so that the user can see its effect on the one client whose writes are
- * drawn.
+ * The user can see the effect of this load on the one client whose writes are drawn.
  */
 
 import { useEffect } from "preact/hooks";

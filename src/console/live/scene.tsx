@@ -1,10 +1,4 @@
-/**
- * The nodes in a ring, with the messages that move between them.
- *
- * This is the console's picture of a group, as SVG. The overview draws only the nodes and their roles. The live view of
- * a local cluster also passes the Raft messages that the emulator has recorded, which fly between the nodes as dots,
- * and the faults that the user has caused.
- */
+/** The nodes in a ring, with the messages that move between them. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";

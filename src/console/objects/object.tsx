@@ -1,10 +1,4 @@
-/**
- * One replicated object: its nodes, its size and its backups.
- *
- * A replicated object is a Durable Object of the application that runs on a Raft group of its own. The console opens
- * this view from the list in `view.tsx`. It can back the object up to the deployment's bucket, and restore any of its
- * backups.
- */
+/** One replicated object: its nodes, its size and its backups. */
 
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";

@@ -1,8 +1,7 @@
 /**
  * The clock that a test can move, which only `startCluster` bundles into a Worker.
  *
- * A test can skip hours, so that leases expire and alarms fire without a wait. It does so through the routes that this
- * file adds to the local cluster.
+ * A test can skip hours, so that leases expire and alarms fire without a wait.
  */
 
 import { nodeBindings } from "../emulation.ts";

@@ -1,10 +1,10 @@
 /**
  * Moves the time of a Worker and of all its groups forward, and waits for the timers that become due.
  *
- * A test calls this through the route `test-clock`, to skip time. Changing `Date.now()` is not enough, because leases
- * and alarms run by each Raft group's own cluster time. So each node also gets a "floor", to which it raises its
- * cluster time. A group has "settled" when its leader has no timer left before that floor, and no work under way. Only
- * then does the jump return, so that the test can check the effects at once.
+ * Changing `Date.now()` is not enough, because leases and alarms run by each Raft group's own cluster time. So each
+ * node also gets a "floor", to which it raises its cluster time. A group has "settled" when its leader has no timer
+ * left before that floor, and no work under way. Only then does the jump return, so that the test can check the effects
+ * at once.
  */
 
 import { objectName } from "../../protocol/calls.ts";

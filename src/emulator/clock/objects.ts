@@ -1,10 +1,9 @@
 /**
  * Lets the classes of a Worker under test follow its clock.
  *
- * A test can move the time of a local cluster forward (`jump.ts`). `startCluster` wraps the Worker's bound classes of
- * Durable Objects with one of these functions for that. An ordinary Durable Object only needs its alarms converted to
- * the platform's real time. A Raft node also raises its cluster time to that of the last jump, and reports its next
- * timer, so that the jump can wait until all due work is done.
+ * An ordinary Durable Object only needs its alarms converted to the platform's real time. A Raft node also raises its
+ * cluster time to that of the last jump (`jump.ts`), and reports its next timer, so that the jump can wait until all
+ * due work is done.
  */
 
 import type { Env } from "../../env.ts";

@@ -1,8 +1,7 @@
 /**
  * Sets the clocks of an isolate ahead, while timers and the platform's alarms keep running in real time.
  *
- * A test can move the time of a local cluster forward (`jump.ts`). Loading this module patches `Date` and
- * `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
+ * Loading this module patches `Date` and `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
  */
 
 import { intercept } from "../../sandbox/global-patch.ts";

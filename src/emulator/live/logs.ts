@@ -1,8 +1,5 @@
 /**
  * Keeps the end of each node's log for the live page, because no route of a deployment returns the terms of entries.
- *
- * The live page is the part of the console that draws a local cluster, with the last entries of each node. The nodes
- * call `recordLog` while it is open.
  */
 
 import type { RaftLog } from "../../raft/log.ts";

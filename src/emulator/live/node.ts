@@ -1,10 +1,7 @@
 /**
  * Puts a class of nodes on a network that the live page and tests can watch and disturb.
  *
- * The live page is the part of the console that draws the messages of a local cluster, and has buttons for faults.
- * `liveNode` returns a subclass of a node for that. Its calls to its peers pass through `liveNetwork`, which records
- * them, and drops or delays them according to the faults in `stage`. A node that is stopped refuses requests with
- * status 503, and ignores its alarms.
+ * A node that is stopped refuses requests with status 503, and ignores its alarms.
  */
 
 import type { Env } from "../../env.ts";

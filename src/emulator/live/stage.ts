@@ -1,9 +1,7 @@
 /**
  * Keeps the messages between the nodes, and the faults that the live page or a test has caused.
  *
- * The live page is the part of the console that draws a local cluster. The routes in `worker.ts` set faults here, and
- * read the recent messages. The nodes (`node.ts`) check the faults before each call, and add their messages while the
- * page is open. A node's object is named `group/node`.
+ * Messages are added only while the page is open. A node's object is named `group/node`.
  */
 
 import { BoundedMap } from "../../support/bounded-map.ts";
@@ -14,7 +12,6 @@ export interface SeenMessage {
   readonly from: string;
   readonly to: string;
   readonly kind: "heartbeat" | "entries" | "reply" | "vote" | "granted" | "refused" | "snapshot" | "other";
-  /** How many entries it carries. */
   readonly entries: number;
   /** Whether a fault has swallowed it. */
   readonly lost: boolean;

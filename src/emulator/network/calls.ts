@@ -1,10 +1,8 @@
 /**
  * Carries calls to objects under the network's limits, distances and faults.
  *
- * In local workerd a call to a Durable Object crosses no network that could delay or lose it. The emulation of
- * Cloudflare's network replaces each binding of nodes with `namespaceOnNetwork`. A call then waits for one of its
- * caller's six slots, travels for the time between the two regions, and can be refused or lost. A "hanging" region
- * loses all messages without an error, and a "sick" one fails some calls and delays the others.
+ * In local workerd a call to a Durable Object crosses no network that could delay or lose it. Here a call waits for one
+ * of its caller's six slots, travels for the time between the two regions, and can be refused or lost.
  */
 
 import type { Env } from "../../env.ts";

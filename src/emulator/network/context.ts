@@ -46,7 +46,6 @@ export class CallSlots {
     return this.taken >= limits.callsAtOnce.value;
   }
 
-  /** Makes the call when a slot is free. */
   async use<Result>(call: () => Promise<Result>): Promise<Result> {
     if (this.areTaken) await new Promise<void>((resolve) => void this.queue.push(resolve));
     else this.taken += 1;

@@ -1,8 +1,4 @@
-/**
- * The route that shows the state of the network and sets its faults.
- *
- * Tests and developers call it as `/_durable-raft/network`, in a local cluster that emulates Cloudflare's network.
- */
+/** The route `/_durable-raft/network`, which shows the state of the emulated network and sets its faults. */
 
 import { isObject, parseJson } from "../../bytes/json.ts";
 import { isRegion, regions } from "./rules.ts";

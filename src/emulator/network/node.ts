@@ -1,10 +1,9 @@
 /**
  * Puts a class of nodes on the network: its clock, its commits and its calls.
  *
- * This is the part of the local emulation of Cloudflare's network that wraps a Raft node. The node's requests, alarms
- * and WebSocket events run in an `ObjectContext`, which gives the node a lagging clock, and counts how deep its chain
- * of requests is. The context also watches the node's writes. A real commit takes time, during which the output gate
- * lets no message leave, so a write delays the node's next messages.
+ * The node's requests, alarms and WebSocket events run in an `ObjectContext`, which gives the node a lagging clock, and
+ * counts how deep its chain of requests is. The context also watches the node's writes. A real commit takes time,
+ * during which the output gate lets no message leave, so a write delays the node's next messages.
  */
 
 import { type Env, readMembers } from "../../env.ts";

@@ -3,8 +3,7 @@
  *
  * On Cloudflare, `Date.now()` does not advance while an object's code runs. It also never passes the earliest pending
  * timer, and falls behind real time while the object is busy. Raft's timeouts must work with such a clock, so the local
- * emulation of the network gives each node this one. Its figures are in `rules.ts`. A "turn" is one event of the node
- * with all its microtasks.
+ * emulation of the network gives each node this one. A turn here includes all its microtasks.
  */
 
 import type { RealTime } from "./real-time.ts";

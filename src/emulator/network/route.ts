@@ -1,8 +1,7 @@
 /**
  * Delays the messages of one call: its request, its response, and what follows in a stream or a WebSocket.
  *
- * The local emulation of Cloudflare's network creates two `Route`s for each call, one in each direction (`calls.ts`). A
- * message leaves when its sender's writes count as durable, and then takes the time for the distance between the two
+ * A message leaves when its sender's writes count as durable, and then takes the time for the distance between the two
  * regions and for its size. A "sick" region adds a random delay, and a "hanging" one lets nothing through until the
  * fault ends.
  */

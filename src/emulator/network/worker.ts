@@ -1,9 +1,8 @@
 /**
  * The wrappers of a local cluster under the rules of Cloudflare's network.
  *
- * With the option `network`, `npm start`, `raftctl dev` and `startCluster` use these in place of those in
- * `../live/index.ts`. They keep the routes and faults of an ordinary local cluster, and add the distances, limits and
- * clocks that local workerd leaves out.
+ * With the option `network`, they replace those in `../live/index.ts`. They keep its routes and faults, and add the
+ * distances, limits and clocks that local workerd leaves out.
  */
 
 import { type Handlers, handlersOf, nodeBindings, type NodeClass, type Subject } from "../emulation.ts";

@@ -1,9 +1,7 @@
 /**
- * The state of the network: where objects are, which faults are in force, and what has happened.
+ * The state of the emulated network: where objects are, which faults are in force, and what has happened.
  *
- * A local cluster can emulate Cloudflare's network. All parts of that emulation share the one `world`. They look up the
- * region of each object and its faults here, and count the events that a deployment should avoid, such as calls that
- * had to queue. Tests set the faults and read the counts through `control.ts`.
+ * The counts are of events that a deployment should avoid, such as calls that had to queue.
  */
 
 import { isRegion, type Region } from "./rules.ts";

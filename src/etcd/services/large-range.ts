@@ -2,9 +2,9 @@
  * Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document.
  *
  * etcd has no paging by size: a client such as Kubernetes may ask for a whole prefix, and expects one response. A node
- * returns at most 8 MiB, so `kv.ts` calls `largeRange` after `answer_too_large`. A first query, the "outline", fixes
- * the revision and the count. For a range in the order of its keys, the pages are then simply listed. For any other
- * order, the outline also has the sorted keys, and their values are read page by page.
+ * returns at most 8 MiB, so `largeRange` takes over after `answer_too_large`. A first query, the "outline", fixes the
+ * revision and the count. For a range in the order of its keys, the pages are then simply listed. For any other order,
+ * the outline also has the sorted keys, and their values are read page by page.
  */
 
 import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";

@@ -1,10 +1,4 @@
-/**
- * etcd's Lease service.
- *
- * These are the handlers that `methods.ts` lists for leases. Most map to one command or query of the store, and convert
- * between etcd's seconds and the store's milliseconds. `keepAlive` serves a stream, and joins the renewals that arrive
- * together into one command.
- */
+/** etcd's Lease service. */
 
 import { mapList } from "../../bytes/lazy-list.ts";
 import { maxTtlMs } from "../../kv/limits.ts";

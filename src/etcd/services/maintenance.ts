@@ -1,9 +1,8 @@
 /**
  * etcd's Maintenance service.
  *
- * These are the handlers behind commands such as `etcdctl endpoint status`, `alarm list`, `move-leader` and
- * `snapshot save`. They present a group as an etcd cluster, with each node as a member. A snapshot is not etcd's
- * database file: it has all keys at one revision as lines of JSON.
+ * A group is presented as an etcd cluster, with each node as a member. A snapshot is not etcd's database file: it has
+ * all keys at one revision as lines of JSON.
  */
 
 import { type Found, foundIn } from "../../cluster/base/answers.ts";

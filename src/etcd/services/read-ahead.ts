@@ -2,8 +2,8 @@
  * Collects the messages of a stream that arrive while earlier ones are being answered.
  *
  * A client may renew thousands of leases on one stream, with a message for each. One round trip per message would be
- * too slow. So `lease.ts` reads the stream through `batchesOf`, and serves all waiting messages with one command. They
- * count in the isolate's memory budget, and reading pauses while that is full.
+ * too slow. So all waiting messages are served with one command. They count in the isolate's memory budget, and reading
+ * pauses while that is full.
  */
 
 import { isolate } from "../../support/memory.ts";

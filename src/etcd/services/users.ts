@@ -1,10 +1,9 @@
 /**
  * The users and roles of etcd's Auth service.
  *
- * These handlers serve `etcdctl user …` and `etcdctl role …`. A user has a password and roles, and a role has
- * permissions for ranges of keys. All users and roles of a group are one record in the system group. So each change is
- * a function from the old record to the new one, which `changeUsers` applies. An error that etcd also has gets etcd's
- * exact text, because clients compare it.
+ * A user has a password and roles, and a role has permissions for ranges of keys. All users and roles of a group are
+ * one record in the system group. So each change is a function from the old record to the new one, which `changeUsers`
+ * applies. An error that etcd also has gets etcd's exact text, because clients compare it.
  */
 
 import { requireRole } from "../../cluster/access/access.ts";

@@ -1,13 +1,12 @@
 /**
  * The watches of one stream, identified by their ids.
  *
- * A client of etcd opens one stream, and creates up to thousands of watches on it. A `WatchPool` provides the events of
- * each, and they are sent on that stream with the watch's id.
+ * A client of etcd opens one stream, and creates up to thousands of watches on it.
  *
  * The hard part is a progress request, which Kubernetes relies on. Its response promises that every watch of the stream
  * has sent all events up to one revision, but the watches advance independently. So the session runs a "round"
  * (`watch-progress.ts`): it picks a revision, "probes" the watches that are behind for events up to it, and delays
- * later events until all have reached it. A "share" is a reservation from the isolate's memory budget.
+ * later events until all have reached it.
  */
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
@@ -84,14 +83,9 @@ interface Watcher extends Omit<Creation, "chosenId" | "options"> {
 }
 
 /**
- * The server's side of one stream of etcd's Watch service, on which a client creates and cancels many watches and asks
- * for their progress. `watch` creates a session for the stream, passes each request to `take`, and calls `close` when
- * the stream ends. Meanwhile each open watch has a loop of its own (`follow`), so requests, events and progress compete
- * for one output.
- *
- * The fields hold the open watches (`watchers`, `unannounced`), the requests that await their responses (`answers`),
- * the search for a revision that all watches have reached (`round` and the fields around it), and the shares of the
- * isolate's memory that watches and requests take.
+ * The server's side of one stream of etcd's Watch service. Pass each request to `take`, and call `close` when the
+ * stream ends. Each open watch has a loop of its own (`follow`), so requests, events and progress compete for one
+ * output.
  *
  * - Watches open concurrently, but requests to create and cancel get their responses in the order of their arrival. A
  *   watch sends no event before its `created`, and nothing after its `canceled`.

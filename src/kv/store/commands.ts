@@ -1,10 +1,9 @@
 /**
  * Executes commands, and completes their results.
  *
- * `KeyValueMachine` decodes a committed command, checks its idempotency key, and passes its body to `Commands`. The
- * effect must be the same on every node, so it depends only on the stored state, and on the time and the rules that the
- * entry names. A transaction is first planned without writing, which also lets the leader predict its result before it
- * applies it.
+ * A command's effect must be the same on every node, so it depends only on the stored state, and on the time and the
+ * rules that the entry names. A transaction is first planned without writing, which also lets the leader predict its
+ * result before it applies it.
  *
  * A result can have very many items. The command then only finds their rows, and `LateResults` reads them in steps
  * afterwards, on the node whose caller waits.
@@ -52,7 +51,6 @@ import {
   type WriteContext,
 } from "./mvcc/writer.ts";
 
-/** `hasEffect` is true if the command changed anything. */
 interface CommandEffect {
   readonly result: WithoutRevision<CommandResult>;
   readonly hasEffect: boolean;
@@ -71,7 +69,6 @@ const maxPredictedOperations = 16;
 /** The most leases that end in one timer command. */
 const maxExpiredLeases = 256;
 
-/** The limits of one timer command. */
 interface ExpiryLimits {
   /** Once the command has deleted this many keys, it ends no further lease. */
   readonly maxKeys: number;
@@ -389,14 +386,12 @@ interface LateResult {
 /** The memory for an item that is not read yet, beside its content. */
 const bytesPerRow = 80;
 
-/** Completes results with many items, which are read after the turn of their command. */
 export class LateResults {
   private readonly meta: Meta;
   private readonly stepWork: number;
   /** Those that are not complete. */
   private readonly open = new Set<LateResult>();
 
-  /** @param stepWork see `Pace` */
   constructor(meta: Meta, stepWork = defaultStepWork) {
     this.meta = meta;
     this.stepWork = stepWork;

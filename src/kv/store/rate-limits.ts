@@ -64,8 +64,8 @@ function rowsOf({ index, history }: StoreParts, command: LimitCommand): WindowRo
 }
 
 /**
- * Merges the uses that end in the same slice. A use is a cost that counts against the limit until it ends, and a slice
- * is a fixed fraction of the window's length. Merged uses count until the last of them ends.
+ * Merges the uses that end in the same slice. A slice is a fixed fraction of the window's length. Merged uses count
+ * until the last of them ends.
  */
 function inSlices(uses: readonly LimitUse[], sliceMs: number, nowMs: ClusterMs): LimitUse[] {
   const counting = uses.filter(({ cost }) => cost > 0);

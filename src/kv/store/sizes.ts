@@ -2,8 +2,7 @@
  * Measures what keys take: of a quota, of the disk, and of a response.
  *
  * The usage of a key, which a quota counts, is the size of its name and its value. Its content type and metadata, the
- * details, count only if they are unusually long. `tableRowBytes` and `indexRowBytes` estimate the disk space of a row
- * for a leader whose store is nearly full. `AnswerBudget` limits a response.
+ * details, count only if they are unusually long.
  */
 
 import { utf8Bytes } from "../../bytes/records.ts";
@@ -29,7 +28,6 @@ export function detailBytesOf({ contentType, metadata }: Pick<Content, "contentT
   return bytes > maxFreeBytes ? bytes : 0;
 }
 
-/** Returns `detailBytesOf` for the row of the history at this position. */
 export function detailBytesAt(sql: Sql, position: number): number {
   const statement = `SELECT ${detailBytes} AS bytes FROM kv_revisions WHERE position = ? AND ${areLarge}`;
   return sql.exec<{ bytes: number }>(statement, position).toArray()[0]?.bytes ?? 0;
@@ -119,7 +117,6 @@ export class AnswerBudget {
     return this.left;
   }
 
-  /** True if this many bytes would fit. */
   allows(bytes: number): boolean {
     return bytes <= this.left;
   }

@@ -3,7 +3,7 @@
  *
  * A node writes fewer rows if it applies several commands together. So the leader may leave committed puts unapplied
  * for a moment, and send their callers predicted results. The result of such a put depends on the unapplied ones before
- * it, which the tables don't show yet. `KeyValueMachine.predictAfter` asks this class for it.
+ * it, which the tables don't show yet.
  */
 
 import type { CommittedCommand } from "../../state-machine.ts";

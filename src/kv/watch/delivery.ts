@@ -1,12 +1,10 @@
 /**
  * Delivers events to watches: new ones to all live watches together, and missed ones to each watch by itself.
  *
- * `WatchHub` calls it after commands were applied. A live watch has received everything so far. `sendLive` reads the
- * new rows of the history once, and encodes each message once for all watches with the same request. A watch whose
- * reader is too slow falls behind, and keeps only its position in the history. `sendBacklog` later reads from there.
+ * A live watch has received everything so far. A watch whose reader is too slow falls behind, and keeps only its
+ * position in the history.
  *
- * An extent is the newest revision and row at some moment. If the node has too much to send at once, it defers some
- * watches: they fall behind although their readers are ready.
+ * If the node has too much to send at once, it defers some watches: they fall behind although their readers are ready.
  */
 
 import type { WatchRequest } from "../watch-model.ts";
@@ -60,7 +58,6 @@ export class WatcherGroups {
     }
   }
 
-  /** Calls `found` for each group that wants this change. */
   match(change: Change, found: (group: WatcherGroup) => void): void {
     const { key } = change.state;
     for (const group of this.ofKeys.get(key) ?? []) if (isWanted(change, group.request)) found(group);

@@ -1,9 +1,8 @@
 /**
  * Converts changes of keys to the events of a watch, in messages of limited size.
  *
- * A change is a row of the history, without its value. `delivery.ts` selects those that a watch wants, and
- * `eventMessages` reads their values and groups them into messages. A message normally ends with a whole revision. If a
- * revision is too large, or the watch allows it, the revision is split, and each message but the last is a fragment.
+ * A change is a row of the history, without its value. A message normally ends with a whole revision. If a revision is
+ * too large, or the watch allows it, the revision is split, and each message but the last is a fragment.
  */
 
 import { type Item, noLease } from "../model.ts";
@@ -52,7 +51,6 @@ export function isShownChange(history: History, { state, previous }: Change, ran
   return isShown(exists(last) ? last : { key: state.key }, range);
 }
 
-/** The number and size of events. */
 interface Load {
   readonly events: number;
   readonly bytes: number;

@@ -1,6 +1,4 @@
-/**
- * Describes how far a watch has read the history, which has a row for each put and delete, numbered by its position.
- */
+/** Describes how far a watch has read the history. */
 
 import type { History } from "../store/mvcc/history.ts";
 

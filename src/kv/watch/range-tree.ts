@@ -21,7 +21,6 @@ export class RangeTree<Member extends { readonly range: KeyRange }> {
     this.sorted = null;
   }
 
-  /** Calls `found` for each member whose range contains the key. */
   match(key: KeyText, found: (member: Member) => void): void {
     if (this.members.size === 0) return;
     const sorted = this.sorted ?? this.build();

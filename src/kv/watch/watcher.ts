@@ -57,7 +57,6 @@ export class Watcher {
     this.write(encodeMessage(message, this.request.format));
   }
 
-  /** Writes an encoded message. */
   write(message: Uint8Array | string): void {
     this.sink.write(message);
     this.silentSinceMs = null;

@@ -1,8 +1,7 @@
 /**
- * The leader of each term, and all votes.
+ * Checks that a term has at most one leader, and that a node votes at most once in a term.
  *
- * It checks two safety rules of Raft for the laboratory and the simulator: a term has at most one leader, and a node
- * votes at most once in a term. Each method throws a `Violation` if its event breaks one of them.
+ * Each method throws a `Violation` if its event breaks one of these rules.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

@@ -1,10 +1,8 @@
 /**
  * Checks the invariants of Raft after each event in a group of cores.
  *
- * A core is the Raft algorithm of one node, without I/O. The laboratory and the tests of the core run several in memory
- * (`../engine/network.ts`), and report each message and event here. The checker remembers what any node has ever
- * applied or voted for, and so detects a violation of the safety properties in figure 3 of the Raft paper at the event
- * that causes it.
+ * The checker remembers what any node has ever applied or voted for, and so detects a violation of the safety
+ * properties in figure 3 of the Raft paper at the event that causes it.
  */
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
@@ -16,7 +14,6 @@ import { equalEntries, LogMatching } from "./log-matching.ts";
 import { demand, Violation } from "./violation.ts";
 import type { Disk } from "../engine/disk.ts";
 
-/** A node as the checker sees it. */
 export interface CheckedNode {
   readonly id: NodeId;
   readonly raft: Raft;

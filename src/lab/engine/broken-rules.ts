@@ -10,7 +10,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import { majorityReached } from "../../raft/quorum.ts";
 import type { Host } from "./host.ts";
 
-/** The rules by their names. Each function must call `event`, which passes the event to the node. */
+/** Each function must call `event`, which passes the event to the node. */
 export const brokenRules = {
   /** A leader commits whatever a majority stores, also an entry of an earlier term (Raft paper, section 5.4.2). */
   "count-replicas": (node: Host, event: () => void): void => {

@@ -1,10 +1,7 @@
 /**
  * The commands of scenarios: those of etcd/raft's interaction tests, and a few additions.
  *
- * A scenario is a script that drives a Raft group in memory one step at a time, with lines such as `campaign S1` or
- * `deliver-msgs S2`. The laboratory's stories, its buttons, and the conformance tests against etcd/raft all use this
- * language. `perform` parses one line, and calls the matching method of the `ScenarioGroup`. `../stories/README.md`
- * lists the commands.
+ * `../stories/README.md` lists them.
  */
 
 import { leaveJoint } from "../../raft/configuration-change.ts";

@@ -1,8 +1,7 @@
 /**
  * A node's stable storage in memory, from which it restarts.
  *
- * The laboratory and the tests of the Raft core use it in place of SQLite. It also stands in for the state machine,
- * whose state is simply the list of applied entries.
+ * The disk also stands in for the state machine, whose state is simply the list of applied entries.
  */
 
 import type { KnownTime, QuiescentState } from "../../raft/cluster-time.ts";

@@ -1,10 +1,4 @@
-/**
- * One node with its disk, which runs turns like the driver: send early, save, apply, send, answer reads.
- *
- * The Raft core does no I/O. After an event it returns its work as a `Ready`, which the driver in `src/node` performs
- * in a deployment. This class does the same in memory, for the laboratory and the tests of the core. Early messages are
- * those that a leader may send before its own write to the disk.
- */
+/** One node with its disk, which runs turns like the driver: send early, save, apply, send, answer reads. */
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message, Snapshot } from "../../raft/message.ts";

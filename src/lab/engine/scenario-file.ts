@@ -4,7 +4,6 @@ import { Trace, logTable } from "./trace.ts";
 import { perform, wordsOf } from "./commands.ts";
 import { ScenarioGroup } from "./scenario-group.ts";
 
-/** The separator between a command and its trace. */
 const divider = "----";
 
 /** A paragraph of the file: comments, and possibly a command with its input. */

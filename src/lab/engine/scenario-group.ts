@@ -1,13 +1,8 @@
 /**
  * Runs the commands of a scenario on a group of cores, one step at a time.
  *
- * A core is the Raft algorithm of one node, without I/O. A scenario is a script that decides when each node acts and
- * which messages arrive (`commands.ts`). The laboratory and the conformance tests use this class. An optional
- * `Audience` observes its messages and the changes of its nodes.
- *
- * In a turn, a node does the work that follows from an event: it saves, applies and sends. As in the interaction tests
- * of etcd/raft, a node at first runs a turn only on command, and has a clock of its own. After `useRealTime`, its turns
- * follow each event, as they do in a deployment, and all nodes share one virtual clock.
+ * As in the interaction tests of etcd/raft, a node at first runs a turn only on command, and has a clock of its own.
+ * After `useRealTime`, its turns follow each event, as they do in a deployment, and all nodes share one virtual clock.
  */
 
 import { InvariantError } from "../../raft/assert.ts";
@@ -36,7 +31,6 @@ export interface Look {
   readonly configuration: Configuration;
 }
 
-/** Observes the messages and the changes of nodes. */
 export interface Audience {
   delivered(message: Message): void;
   lost(message: Message, reason: string): void;
@@ -141,7 +135,6 @@ export class ScenarioGroup {
     for (const id of ids) this.enter(id, options, { before, entries: [], term: 0, configuration });
   }
 
-  /** Adds a node with stored state. */
   enter(id: NodeId, options: NodeOptions, beginning: Beginning): void {
     if (this.cluster.nodes.has(id)) throw new Error(`there is a node ${id} already`);
     if (this.cluster.nodes.size === 0) this.founders = beginning.configuration;

@@ -1,10 +1,7 @@
 /**
  * Keeps the page's run in step with its address and, during play, with the clock.
  *
- * The laboratory's page shows a run, a Raft group in memory that has played a `Plan`: a story up to some step, and then
- * the visitor's own actions. The plan is stored in the fragment of the address, so that a link replays it. This hook
- * owns the run. It advances the plan's time in each frame while the page plays, and animates each new step of a story
- * as a `Film`.
+ * The run's `Plan` is stored in the fragment of the address, so that a link replays it.
  */
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";

@@ -1,9 +1,8 @@
 /**
  * Draws a scene: the nodes in a ring, the client beside them, and the messages on their way.
  *
- * This is the main picture of the laboratory, a page that shows Raft at work. It renders one `Scene`, the state of the
- * group at a moment, as SVG. In the introductory lesson it shows terms, timers and votes only after a caption has
- * introduced their words (`shows`). A click on a node or a message opens a card with its fields.
+ * In the introductory lesson, it shows terms, timers and votes only after a caption has introduced their words
+ * (`shows`).
  */
 
 import type { VNode } from "preact";

@@ -1,8 +1,7 @@
 /**
  * The controls with which the visitor acts on nodes, links and messages.
  *
- * At any step of a story in the laboratory, the visitor can take over: crash a node, cut a link, or drop a message. The
- * buttons do not change the group themselves. They pass commands of the scenario language, such as `crash S1`, to
+ * The buttons do not change the group themselves. They pass commands of the scenario language, such as `crash S1`, to
  * `act`. That adds them to the plan of the run, so that Back can undo them and a link can replay them.
  */
 

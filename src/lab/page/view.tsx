@@ -1,10 +1,8 @@
 /**
  * Lays out the laboratory, with the controls for its story and its time.
  *
- * The laboratory is a page that runs the real Raft core in the browser. It tells stories, scripted scenarios with a
- * caption for each step. The visitor can take over at any step, and time then runs freely. A `Plan` describes both, so
- * a control changes the run by computing another plan and showing it. The plan's `atMs` is null until the visitor takes
- * over.
+ * A `Plan` describes both the story and the visitor's actions, so a control changes the run by computing another plan
+ * and showing it.
  */
 
 import type { VNode } from "preact";

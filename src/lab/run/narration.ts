@@ -1,10 +1,4 @@
-/**
- * Words the events of a run that has no captions, because the visitor has taken it over.
- *
- * A story of the laboratory has a written caption for each step. Once the visitor crashes nodes or drops messages, no
- * caption fits. `run.ts` then shows one line for the latest event, which these functions derive from the visitor's
- * command or from a node's state before and after it.
- */
+/** Words the events of a run that has no captions, because the visitor has taken it over. */
 
 import type { ProposalRefusal } from "../../raft/core.ts";
 import type { NodeId } from "../../raft/entry.ts";

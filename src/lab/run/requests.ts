@@ -1,9 +1,8 @@
 /**
  * Follows the writes and reads of a run as their clients see them.
  *
- * The laboratory shows a client beside the nodes, and a list of its requests with their outcomes. `run.ts` reports each
- * request here, and each event of a node. The state machine is a single value, which each write replaces. If the
- * visitor has broken a rule of Raft, this is where a lost write or an outdated read is detected.
+ * The state machine is a single value, which each write replaces. If the visitor has broken a rule of Raft, this is
+ * where a lost write or an outdated read is detected.
  */
 
 import type { Entry, NodeId } from "../../raft/entry.ts";
@@ -148,7 +147,6 @@ export class Requests {
   }
 }
 
-/** The state machine of the laboratory is one value, which each write replaces. */
 export function valueOf(applied: readonly Entry[]): string | null {
   const last = applied.findLast((entry) => commandText(entry) !== "");
   return last === undefined ? null : commandText(last);

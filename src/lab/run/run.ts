@@ -1,11 +1,6 @@
 /**
  * Plays a plan on a group of cores, and keeps what the page shows of it.
  *
- * This is the model behind the laboratory's page. A core is the Raft algorithm of one node, here with a disk and a
- * network in memory. A `Plan` names a story, which is a scripted scenario, and the step up to which it is played. The
- * visitor can take over there, and the plan then also has the elapsed time and the visitor's actions. The run observes
- * its group as an `Audience`, and collects the captions, the trace and the violations.
- *
  * The state is a function of the plan alone. A run can only go forward, so going back starts a new one.
  */
 
@@ -47,7 +42,6 @@ export class Run implements Audience {
   /** The trace of the last step, or after a takeover its latest lines. */
   lines: readonly string[] = [];
   private losses: { readonly message: Message; readonly atMs: number }[] = [];
-  /** The command that is being performed. */
   private command = "";
   /** The message that a node is handling. */
   private arriving: Message | null = null;

@@ -1,8 +1,8 @@
 /**
  * Divides a scenario file into the steps of a story.
  *
- * The laboratory tells each file of `../stories/` as a story. The comments of the file are the captions, and the
- * commands below a comment are what happens in that step. `../stories/README.md` describes the format.
+ * The comments of the file are the captions, and the commands below a comment are what happens in that step.
+ * `../stories/README.md` describes the format.
  */
 
 import { type BrokenRule, brokenRuleOf } from "../engine/broken-rules.ts";

@@ -1,10 +1,9 @@
 /**
  * Builds a node's HTTP responses to internal calls.
  *
- * The Worker and the peers call a node's Durable Object with `fetch`. The headers of a response to the Worker name the
- * node, its term, its applied index and the leader that it knows, so that callers learn where to send their next call.
- * A refusal is a response with `refusalStatus` and a JSON body. A bundle is one request with several calls, whose
- * results are streamed back as each becomes known.
+ * The headers of a response to the Worker name the node, its term, its applied index and the leader that it knows, so
+ * that callers learn where to send their next call. A refusal is a response with `refusalStatus` and a JSON body. A
+ * bundle is one request with several calls, whose results are streamed back as each becomes known.
  */
 
 import { endOfParts } from "../../bytes/parts.ts";
@@ -24,7 +23,6 @@ import { maxUntakenMs } from "../../protocol/stream.ts";
 import type { ChunkWriter } from "../streams/gated-streams.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
-/** The state of the responding node, for the headers of a response. */
 export interface AnsweredBy {
   readonly node: string;
   /** The term of the known leader. Without a leader, the term of the last entry. */
@@ -77,7 +75,6 @@ export function badRequest(message: string, by: AnsweredBy | null): Response {
   return refuse({ code: "bad_request", message, ambiguous: false }, by);
 }
 
-/** Encodes the node's state as the headers of a response. */
 export function headersOf({ node, term, index, leader, generation, restoredMs }: AnsweredBy): Record<string, string> {
   const headers: Record<string, string> = {};
   headers[internalHeader.node] = node;
@@ -89,7 +86,6 @@ export function headersOf({ node, term, index, leader, generation, restoredMs }:
   return headers;
 }
 
-/** Streams the outcomes of the calls of a bundle. */
 export class AnswerStream {
   private readonly writer: ChunkWriter;
   private readonly node: Responder;

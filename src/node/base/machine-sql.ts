@@ -1,9 +1,9 @@
 /**
  * The SQL that a user's state machine gets.
  *
- * While a node sends a snapshot, it has an open cut: triggers that save each row before a command changes it. Only that
- * node has them, and all nodes must get the same results. But the triggers can make a statement fail, and so can a
- * disk. So this class restarts the node after an error that other nodes may not get.
+ * Only a node that sends a snapshot has the triggers of a cut, and all nodes must get the same results. But the
+ * triggers can make a statement fail, and so can a disk. So this class restarts the node after an error that other
+ * nodes may not get.
  */
 
 import { keptResultsTable } from "../../sql/own-names.ts";

@@ -2,14 +2,12 @@
  * Finds the entries that an operator has told the nodes not to apply.
  *
  * If the state machine throws at a committed entry, it does so on every node, and the group can't continue. An operator
- * can then let all nodes skip that entry, or a range of entries (`skipEntry`). `isAmong` is checked wherever entries
- * are applied.
+ * can then let all nodes skip that entry, or a range of entries (`skipEntry`).
  */
 
 import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { Entry } from "../../raft/entry.ts";
 
-/** Identifies an entry of the log. */
 export type EntryId = Pick<Entry, "index" | "term">;
 
 export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries[]): boolean {

@@ -52,18 +52,15 @@ export class MonotonicClock {
     return Math.max(0, Math.ceil(this.toSystemMs(timeMs) - this.read()));
   }
 
-  /** Converts a time of the system's clock to this clock. */
   fromSystemMs(systemMs: number): number {
     return systemMs + this.aheadMs;
   }
 
-  /** Converts a time of this clock to the system's clock. */
   toSystemMs(timeMs: number): number {
     return timeMs - this.aheadMs;
   }
 }
 
-/** The part of `DurableObjectStorage` that the timer uses. */
 export interface AlarmStorage {
   setAlarm(scheduledTime: number, options: { allowUnconfirmed: boolean }): Promise<void>;
 }

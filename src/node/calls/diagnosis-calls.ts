@@ -3,7 +3,7 @@
  *
  * This library relies on behaviour of the platform that differs between a laptop and Cloudflare's network, such as how
  * timers affect the clock and how many calls an object may make at once. `raftctl check` measures that in a real
- * deployment. Each call to this module names one step of a measurement, and `DiagnosisRequest` describes the steps.
+ * deployment.
  */
 
 import { internalPath } from "../../protocol/calls.ts";

@@ -2,8 +2,7 @@
  * Serves the pages of a snapshot to a Worker instead of a peer, and replaces the state by pages that a Worker sends.
  *
  * This is the node's side of `$admin.exportStream` and `$admin.restore` for a user's own state machine
- * (`src/machines`). An export opens a cut, which preserves the tables as they are now while commands go on, and the
- * Worker reads it page by page. A restore first stages the pages, which stores them beside the present tables. When
+ * (`src/machines`). An export opens a cut, which the Worker reads page by page. A restore first stages the pages. When
  * this node is the only member of its group, the step `install` makes them its state.
  *
  * Both reuse the transfer of snapshots between nodes, and the state machine gets no command for either. So any state
@@ -74,7 +73,6 @@ export class ExportCalls {
     return this.hold !== null && node.nowMs() < this.hold.untilMs ? held : null;
   }
 
-  /** Answers an `ExportRequest`. */
   export(body: Uint8Array, node: Node): Response {
     const { driver, environment } = node;
     if (!(environment.snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());
@@ -92,7 +90,6 @@ export class ExportCalls {
     return answer(concatenate([Uint8Array.of(Number(page.done)), page.bytes]), node.answeredBy());
   }
 
-  /** Answers an `ImportRequest`. */
   import(body: Uint8Array, node: Node): Response {
     const { snapshots } = node.environment;
     if (!(snapshots instanceof MachineSnapshots)) return refuse(notOwn, node.answeredBy());

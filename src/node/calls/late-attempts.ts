@@ -6,8 +6,8 @@
  * the client would have been told something false.
  *
  * A client can send one write in several requests, and the Worker can make several attempts for each request. So each
- * attempt names its write, its request, its number and the highest log index that its caller has seen (`Attempt`).
- * Before the leader proposes an attempt, `WriteAttempts` calls `take`. An attempt that passes is called "taken".
+ * attempt names its write, its request, its number and the highest log index that its caller has seen (`Attempt`). An
+ * accepted attempt is called "taken".
  */
 
 import type { Attempt } from "../../protocol/calls.ts";

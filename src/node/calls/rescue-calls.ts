@@ -66,7 +66,6 @@ export class RescueCalls {
     this.host = host;
   }
 
-  /** Answers a `RescueRequest` or an `ExportRequest`. */
   answer(body: Uint8Array, name: NodeName): Response {
     const { lifecycle } = this.host;
     const { tables } = lifecycle;

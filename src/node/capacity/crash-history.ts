@@ -62,7 +62,6 @@ export class CrashHistory {
     return this.failures.ensure(node, () => ({ ledTerms: [], abandonedIndex: 0, fatal: null }));
   }
 
-  /** Called when an instance of an object ends itself. */
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
     // If the account has reached a limit, neither the node nor the entry is at fault. Such crashes do not add up,
     // because the pause would outlast the limit.
@@ -127,7 +126,6 @@ export class CrashHistory {
   }
 }
 
-/** The crashes of the objects in this isolate. */
 export const crashes = new CrashHistory();
 
 /** How long the next instance waits before it takes part again. A single crash may have been a coincidence. */

@@ -2,10 +2,8 @@
  * Keeps a node's own writes within its storage: what the node can do without gives way before the work that needs the
  * space.
  *
- * The driver calls this class before it stores or applies entries. Near the limit it first deletes snapshots in
- * transfer, which can be sent again, and then a follower's applied log. It also limits how many missed entries a
- * follower stores at once. A cut is the state that a node preserves for an outgoing snapshot, by saving each row before
- * a command changes it.
+ * Near the limit a node first deletes snapshots in transfer, which can be sent again, and then a follower's applied
+ * log. It also limits how many missed entries a follower stores at once.
  */
 
 import { type Entry, entryBytes } from "../../raft/entry.ts";

@@ -1,10 +1,6 @@
 /**
  * Tracks the sizes of the storages of a node and its peers.
  *
- * `StoreGauge` measures this node's database. The calls with Raft's messages and their responses carry that size in a
- * header, and `PeerSizes` keeps what the peers have reported. From both, the leader's `CapacityKeeper` decides whether
- * a command fits on every member.
- *
  * Rows share pages, so the space that a command frees can't be forecast. The leader therefore counts only what a
  * command adds to the measured size, and compares the sum with a mark, which is a threshold near the limit.
  */
@@ -91,7 +87,6 @@ export class PeerSizes {
     if (silentSinceMs !== null) this.failed(peer, silentSinceMs);
   }
 
-  /** Called when a call to a peer has failed. */
   failed(peer: NodeId, nowMs: number): void {
     const report = this.reports.get(peer);
     if (report?.silentSinceMs === null) this.reports.set(peer, { ...report, silentSinceMs: nowMs });
@@ -130,7 +125,6 @@ export class StoreGauge {
   private latest: StoreSize = { bytes: 0, limit: 1 };
   private measuredAtMs = Number.NEGATIVE_INFINITY;
 
-  /** @param onLevel is called when the level has changed */
   constructor(measure: () => StoreSize, onLevel: (level: Level, size: StoreSize) => void) {
     this.measure = measure;
     this.onLevel = onLevel;

@@ -2,9 +2,8 @@
  * The header in which peers compare their states and pass on skipped entries.
  *
  * Nodes put a note, a small JSON object, into a header of the calls that they make anyway. In it the leader asks for
- * the digest (a hash) of one part of the state, which is a check, and a peer returns it in a report. A note also
- * carries the entries that an operator has told the nodes to skip. `Replica` writes and evaluates notes, and this
- * module has their types and their encoding.
+ * the digest of one part of the state, which is a check, and a peer returns it in a report. A note also carries the
+ * entries that an operator has told the nodes to skip.
  */
 
 import { encodeText } from "../../bytes/records.ts";
@@ -56,7 +55,6 @@ export interface Report extends Digest {
   readonly isPartial?: true;
 }
 
-/** How a check has ended. */
 export interface Comparison {
   readonly check: Check;
   /** The digest that a majority of the voters share. Null if no majority agrees. */

@@ -15,7 +15,6 @@ import { folded, tokensOf } from "../../sql/tokens.ts";
 import { messageOf } from "../base/refusals.ts";
 
 interface KeysHost {
-  /** The node's database. */
   readonly sql: SqlStorage;
   /** Returns the same list until a definition changes. */
   schema(): readonly SchemaEntry[];

@@ -8,8 +8,7 @@
  * least no harder to reach than the leader.
  *
  * Callers also mark a call if their previous one to this node has failed. The leader samples these marks, and is lossy
- * if 8 of its last 24 samples have one. `LeaderPlacement` feeds this class, and `Handover` asks it before such a
- * transfer.
+ * if 8 of its last 24 samples have one.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

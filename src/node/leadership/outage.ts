@@ -4,7 +4,7 @@
  * Suppose that calls to the leader fail, while its own calls still get through. Its heartbeats then prevent an
  * election, and all requests fail. A Worker that can't reach the leader says so to a follower, which passes this report
  * on in its next exchange with the leader. If reports continue and no caller shows that it hears the leader, the leader
- * hands over to that follower. Each node has one `OutageReports` for both roles.
+ * hands over to that follower.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

@@ -4,8 +4,7 @@
  * An election timeout takes seconds, and a Worker notices a failed leader much sooner. It then doubts that leader, and
  * says so in a call to the followers. The Worker's own connection may be at fault, so a follower sends the leader a
  * probe, which is a call without messages. If that fails or takes too long, the follower starts a pre-vote, which
- * succeeds only if a majority has found the same. A quiescent group is an idle one, without heartbeats or election
- * timers.
+ * succeeds only if a majority has found the same.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

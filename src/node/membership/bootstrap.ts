@@ -2,10 +2,9 @@
  * Creates a node in the storage of an object: at its first use, when a leader asks it to join, or in place of a deleted
  * group.
  *
- * These functions write a node's first rows, and `LifecycleCalls` decides which of them runs. A founder is a node of
- * the group's first configuration. Each storage gets a random id, because a node that has lost its storage has lost its
- * votes, and must not count as the same member. A node that is found to be such a case is fenced: it never takes part,
- * and only refers callers to the members.
+ * Each storage gets a random id, because a node that has lost its storage has lost its votes, and must not count as the
+ * same member. A node that is found to be such a case is fenced: it never takes part, and only refers callers to the
+ * members.
  */
 
 import { type Env, identifiersIn, readMembers } from "../../env.ts";
@@ -111,7 +110,6 @@ export function joinRefusal(decision: Exclude<JoinDecision, "keep" | "replace">,
   return `${node} ${reasons[decision]}`;
 }
 
-/** The state of a node that is asked to join. */
 export interface ExistingNode {
   readonly groupId: string;
   readonly standing: MembershipStatus;

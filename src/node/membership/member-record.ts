@@ -3,13 +3,13 @@
  *
  * Suppose that a group began on `n1` alone, and has since moved to other nodes. If `n1` loses its storage, its next
  * call would create an empty group of the same name. So each group has one more object, the record, which lists the
- * nodes that have joined it at any time. A founder (a node of the first configuration) without a log asks the recorded
- * nodes before it begins. A voter without a leader asks them too, because all its peers may have been replaced.
+ * nodes that have joined it at any time. A founder without a log asks the recorded nodes before it begins. A voter
+ * without a leader asks them too, because all its peers may have been replaced.
  *
  * The first call to an object creates it in the region of that call's location hint. Readers of the record know the
  * hint only for a node of wrangler.toml, or for an id such as `r1-weur`. So any other node is recorded only after its
  * object has responded to a call with its hint. The record can be unreachable, so a node that joins with a hint also
- * records itself in a second record in its own region. The epoch tells a group from deleted ones of the same name.
+ * records itself in a second record in its own region.
  */
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";

@@ -1,9 +1,9 @@
 /**
  * Adds the nodes that have joined a group to its record of members, until the record confirms them.
  *
- * The record is a separate object that lists all nodes which may have the group's log (`MemberRecord`). Deletions,
- * recoveries and nodes that have lost their storage find the members there. It may be unreachable when a node joins. So
- * each member stores which nodes are not confirmed yet, and repeats the call from its alarm, with growing pauses.
+ * Deletions, recoveries and nodes that have lost their storage find the members in the `MemberRecord`. It may be
+ * unreachable when a node joins. So each member stores which nodes are not confirmed yet, and repeats the call from its
+ * alarm, with growing pauses.
  */
 
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";

@@ -4,10 +4,9 @@
  * Raft sends no messages that would tell a node that it no longer belongs to its group. It may have been removed while
  * it was away, its storage may be a new one after a loss, or another survivor may have recovered the group without it.
  *
- * A frame is the body of a call between two nodes, and names the group and both storages. A receiver that knows better
- * refuses it with the reason, and `FrameValidator` then retires this node. So a frame without messages serves as a
- * probe, and this class decides when to send one. Besides its members, it asks the recorded nodes: all that have ever
- * joined the group (`MemberRecord`).
+ * A frame names the group and both storages. A receiver that knows better refuses it with the reason, and
+ * `FrameValidator` then retires this node. So a frame without messages serves as a probe, and this class decides when
+ * to send one. Besides its members, it asks the recorded nodes: all that have ever joined the group (`MemberRecord`).
  */
 
 import type { NodeStatus } from "../../protocol/calls.ts";
@@ -240,7 +239,6 @@ export class RemovalCheck {
     return nowMs - silentSinceMs > timing.electionMaxMs && nowMs - this.lastMs >= inquiryEveryMs;
   }
 
-  /** Called when a peer is being asked. */
   asked(): void {
     this.underWay += 1;
   }

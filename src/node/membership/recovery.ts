@@ -3,7 +3,7 @@
  *
  * Raft can neither elect a leader nor change its members without a majority. So an operator can force a recovery, which
  * rewrites the storage of one stopped node, the survivor, outside of the protocol. Committed writes can be lost by
- * that. `LifecycleCalls.recover` calls this module, and so does the restore of an export.
+ * that.
  */
 
 import { fieldsIn } from "../../bytes/json.ts";
@@ -21,7 +21,6 @@ import { encodeAttributes, groupAttributesWith, settingsOf } from "../storage/at
 import { recoveredGroupId } from "../storage/identity.ts";
 import type { MembershipStorage, StoredRecovery } from "./membership-storage.ts";
 
-/** The data that a recovery changes. */
 export interface Survivor {
   readonly storage: SqlNodeStorage;
   readonly membership: MembershipStorage;
@@ -32,7 +31,6 @@ export interface Survivor {
   readonly applying?: (entry: EntryId | null) => void;
 }
 
-/** The position of the surviving node in its log and group. */
 export interface SurvivorPosition {
   readonly identity: Identity;
   readonly configuration: Configuration;

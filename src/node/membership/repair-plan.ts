@@ -5,8 +5,8 @@
  * replacement has three stages: it is planned, the new node is added as a learner, and the two are swapped when that
  * has caught up. The group is whole when no member is missing and no replacement is under way.
  *
- * A seat is the membership of one original node, and a stand-in is the node that has it meanwhile. A whole group still
- * has chores: it returns each seat to its original node, and empties the replaced nodes, which deletes their data.
+ * A whole group still has chores: it returns each seat to its original node, and empties the replaced nodes, which
+ * deletes their data.
  *
  * This class only decides, from the stored `RepairState` and the present health of the members. `Repairer` performs the
  * step. The stored time since which a node is missing only makes its replacement due. The present leader must also fail

@@ -5,9 +5,8 @@
  * round the leader calls its silent peers to find out why they are silent, asks `RepairPlan` for the next step, and
  * performs it. The progress is part of the group's configuration, so the next leader can continue.
  *
- * A group is whole when no member is missing and no replacement is under way. It may still have chores for later, such
- * as deleting the data of a replaced node. An idle group has no heartbeats, so this class also says when the alarm has
- * to wake it for such work.
+ * A whole group may still have chores for later, such as deleting the data of a replaced node. An idle group has no
+ * heartbeats, so this class also says when the alarm has to wake it for such work.
  */
 
 import { type Env, readRepair, type Repair } from "../../env.ts";

@@ -6,8 +6,7 @@
  * home is displaced.
  *
  * A seat later returns to its original id, because new isolates ask the nodes of wrangler.toml first. That return, and
- * the deletion of a replaced node's data, are chores, each with a time at which it is due. These pure functions compute
- * the seats and chores of a `RepairState` for `RepairPlan`.
+ * the deletion of a replaced node's data, are chores, each with a time at which it is due.
  */
 
 import { parseSuccessor } from "../../env.ts";
@@ -103,9 +102,8 @@ export function afterSwap(view: SeatView, { old, by, region, votes }: Replacemen
 }
 
 /**
- * Finds the seats of the members that `untracedIn` returns. They have the seats of the missing founders (the nodes of
- * the first configuration), unless an operator has removed a node. In that case the intended layout is unknown, and the
- * members stay.
+ * Finds the seats of the members that `untracedIn` returns. They have the seats of the missing founders, unless an
+ * operator has removed a node. In that case the intended layout is unknown, and the members stay.
  *
  * @param recorded the nodes that have ever joined the group
  */

@@ -2,7 +2,7 @@
  * Remembers in memory why this node gained or gave up the leadership.
  *
  * A node's status shows the cause of the last election that it has won, and of the last transfer that it has started.
- * `NodeEvents` reports both here. From these, `raftctl status` explains the latest change of the leader.
+ * From these causes, `raftctl status` explains the latest change of the leader.
  */
 
 import type { NodeStatus } from "../../protocol/calls.ts";

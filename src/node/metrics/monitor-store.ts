@@ -3,8 +3,8 @@
  *
  * The monitor is a single Durable Object of the deployment, without replication (`monitorObject`). The Worker keeps
  * there what it last learned about each group, such as its health and its last backup, so that it need not wake idle
- * groups to ask. These notes are JSON that this class does not interpret. `ReplicatedObject` creates a `MonitorStore`
- * for each call to that object. A series is the count of requests with one group, status and token.
+ * groups to ask. These notes are JSON that this class does not interpret. A series is the count of requests with one
+ * group, status and token.
  */
 
 import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";

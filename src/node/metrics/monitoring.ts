@@ -3,9 +3,8 @@
  *
  * To report the health of a deployment, the Worker surveys its groups: it asks their nodes for their status, and stores
  * the reports in one object, the monitor. Asking thousands of idle groups each time would be expensive. So an idle node
- * promises to notify the monitor when it next wakes, and until that notice the stored report counts as current.
- *
- * `NodeMonitoring` keeps this promise across restarts. It also stores the node's billed usage (`UsageMeter`).
+ * promises to notify the monitor when it next wakes, and until that notice the stored report counts as current. The
+ * promise outlasts restarts.
  */
 
 import { fullAt } from "../../protocol/calls.ts";

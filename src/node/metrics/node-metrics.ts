@@ -1,10 +1,6 @@
 /**
  * Counts the events of a node, logs those that an operator should see, and publishes its metrics (Prometheus text
  * 0.0.4).
- *
- * `NodeMetrics` has the counters and histograms, in memory only, and writes the text for the call `metrics`. The three
- * tables below give each metric its name and help text. `NodeEvents` is the observer that the driver and the other
- * parts of a node call. It turns an event into a count, a log line, or both.
  */
 
 import type { Configuration } from "../../raft/configuration.ts";

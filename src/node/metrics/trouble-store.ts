@@ -1,9 +1,7 @@
 /**
  * The monitor's record of failed and slow requests, in one row, so that a report from an isolate costs one write.
  *
- * Each isolate of the Worker collects its failed and slow requests, and reports them to the monitor, a single object of
- * the deployment. `MonitorStore` adds them up here. A series is the count for one error code, or for `slow`, in one
- * group. The latest log lines are kept too.
+ * A series is the count for one error code, or for `slow`, in one group. The latest log lines are kept too.
  */
 
 import { addTrouble, maxRecentLines, type Troubles } from "../../protocol/monitor.ts";

@@ -3,8 +3,7 @@
  *
  * The status of a node shows its requests, written rows and time awake in this calendar month, from which the cost of a
  * group is estimated. Storing these counts is itself billed. So the meter counts in memory, and `NodeMonitoring` saves
- * it only now and then. The incarnation numbers the starts of the node, and shows how many instances have ended without
- * saving.
+ * it only now and then. The incarnation shows how many instances have ended without saving.
  */
 
 import { monthStartMs, type NodeUsage } from "../../protocol/monitor.ts";

@@ -20,9 +20,7 @@ import type { StartWorld } from "../guard/machine-guard.ts";
 import type { StateRecord } from "./state-record.ts";
 
 export interface StartHost {
-  /** The node's database. */
   readonly sql: Sql;
-  /** The SQL of the state machine. */
   readonly machineSql: Sql;
   /** Runs work whose writes an exception undoes. */
   transaction(work: () => void): void;

@@ -1,10 +1,6 @@
 /**
  * The progress of a group's repair, which is part of its configuration, so that any leader can continue it.
  *
- * A repair replaces a lost member by a new node (`RepairPlan`). The group is whole when no member is missing and no
- * replacement is under way. A seat is the id and region that the operator has planned for a member, and a stand-in is
- * the new node that has it until the original one returns.
- *
  * Each step is one entry that changes the members and this state together, so an attempt counts before its object is
  * created. The state names the members that the last step has left. Any difference is an operator's change, which
  * pauses the repair.

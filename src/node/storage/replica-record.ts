@@ -2,8 +2,8 @@
  * The stored record of the comparisons of a node's state with those of its peers.
  *
  * Nodes detect a wrong state by comparing digests, one part of the state in each check (`Replica`). A part is named by
- * the text at which it begins, and the first one by the empty text. A pass is a series of checks over all parts. This
- * record lets a pass continue after a restart, and keeps a node with a wrong state out of service.
+ * the text at which it begins, and the first one by the empty text. This record lets a pass over all parts continue
+ * after a restart, and keeps a node with a wrong state out of service.
  */
 
 import type { Dispute, Skip } from "../divergence/note.ts";

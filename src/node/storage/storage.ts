@@ -1,10 +1,4 @@
-/**
- * The storage that the driver needs.
- *
- * The driver runs the Raft core, and does not import the platform. It stores the log and the node's own state through
- * this interface. `SqlNodeStorage` implements it over SQLite. A turn is one event of a node with all the work that
- * follows from it.
- */
+/** The storage that the driver needs. */
 
 import type { KnownTime, QuiescentState } from "../../raft/cluster-time.ts";
 import type { Configuration } from "../../raft/configuration.ts";
@@ -24,7 +18,6 @@ export interface Identity {
 
 export type NodeName = Pick<Identity, "group" | "node">;
 
-/** The state from which a node starts. */
 export interface StoredNode {
   readonly identity: Identity;
   /** How often the node has started, including this time. */

@@ -1,10 +1,9 @@
 /**
  * Opens WebSockets of commands to a node's object, and continues them after the node has left memory.
  *
- * A client with many writes can send them over one WebSocket to the leader, instead of making a request for each.
- * `CommandStream` serves one such socket. This class owns all such sockets of one object, and `ReplicatedObject` passes
- * it their events. The sockets hibernate, so they stay open while the object is out of memory. The next instance
- * rebuilds each stream from the state in its socket's attachment.
+ * A client with many writes can send them over one WebSocket to the leader, instead of making a request for each. The
+ * sockets hibernate, so they stay open while the object is out of memory. The next instance rebuilds each stream from
+ * the state in its socket's attachment.
  */
 
 import { decodeBase64Url } from "../../bytes/base64.ts";
@@ -28,7 +27,6 @@ export interface CommandSocketsHost {
   readonly ctx: DurableObjectState;
   /** Provides the connections, with the limits of what clients may leave unread. */
   readonly subscribers: Subscribers;
-  /** The node of this object, if there is one. */
   running(): Node | null;
   /** Null if this object takes no streams of commands. */
   createReader(name: string): MessageReader | null;

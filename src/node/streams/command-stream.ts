@@ -7,7 +7,7 @@
  *
  * A WebSocket has no flow control here: a message that has arrived can't wait for memory. So the stream counts its open
  * messages in shares of the isolate's memory budget. If they do not fit, if the client stops reading, or if another
- * node leads, it closes with a code that tells the client how to continue. `CommandSockets` creates the streams.
+ * node leads, it closes with a code that tells the client how to continue.
  */
 
 import type { CallOutcome } from "../../protocol/calls.ts";
@@ -42,7 +42,6 @@ export interface KeptStream {
 export interface CommandStreamHost {
   readonly reader: MessageReader;
   readonly connection: Pick<SocketConnection, "pendingBytes" | "write" | "onRoom" | "keep" | "close">;
-  /** The node of this object, if there is one. */
   running(): Node | null;
   onClosed(): void;
 }

@@ -1,9 +1,8 @@
 /**
  * Opens streamed responses whose chunks leave only when the writes before them are durable.
  *
- * The output gate of a Durable Object delays each outgoing message until the writes before it are stored. The driver
- * relies on that, and responds without waiting for the disk. For the chunks of a response that is already under way,
- * this class does the same with `storage.sync()`. Subscriptions and bundles of calls use it.
+ * The driver relies on the output gate, and responds without waiting for the disk. For the chunks of a response that is
+ * already under way, this class gives the same guarantee with `storage.sync()`.
  */
 
 export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array>, "abort" | "close" | "closed"> {

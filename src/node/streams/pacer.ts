@@ -2,8 +2,7 @@
  * Runs the work for subscribers in pieces, and leaves at least as much time for commands and reads.
  *
  * After each write, a node may have to send messages to thousands of subscribers. If it did that at once, the next
- * commands would wait behind it. So `Subscriptions` and the connections add such work here, and each piece runs in an
- * event of its own.
+ * commands would wait behind it. So each piece of such work runs in an event of its own.
  */
 
 export interface PacerClock {

@@ -2,8 +2,7 @@
  * Counts the requests of the WebSockets of one object, as a share of the isolate's memory.
  *
  * Each open WebSocket keeps its subscription's request in memory, and the nodes of one isolate can have many thousands.
- * So `Subscribers` and `CommandSockets` ask here before they accept another. The share is this object's part of the
- * pool `sockets` in the isolate's `MemoryBudget`. It lapses unless an event of the object renews it.
+ * So an object checks its share of the pool `sockets` before it accepts another.
  */
 
 import { isolate, type MemoryBudget, type Share } from "../../support/memory.ts";

@@ -2,10 +2,9 @@
  * Finds a leader whose code may run commands, while the voters run several versions (`StateMachine.dividingRules`).
  *
  * During the deploy of a new version of a replicated class, some voters run the new code and some the old. Each node
- * reports its version as a number, its rules. The state machine can name `dividingRules`, which split the voters into
- * two sides: those below that number, and the rest. The leader may prepare commands only while a majority is on its own
- * side. Otherwise its commands wait, and it passes the leadership to the other side. `Peers` reports each response
- * here.
+ * reports its rules. The state machine can name `dividingRules`, which split the voters into two sides: those below
+ * that number, and the rest. The leader may prepare commands only while a majority is on its own side. Otherwise its
+ * commands wait, and it passes the leadership to the other side.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

@@ -1,10 +1,9 @@
 /**
  * The wire format between nodes: one frame carries all waiting messages to a peer.
  *
- * A frame is the body of one call between two nodes, or of its response. Its header names the group and the storages of
- * both nodes, so that the receiver can refuse a node that has lost its storage or belongs to another group of the same
- * name (`FrameValidator`). `PeerCalls` encodes and decodes the frames. Nodes of different releases exchange them during
- * a deploy.
+ * A frame's header names the group and the storages of both nodes, so that the receiver can refuse a node that has lost
+ * its storage or belongs to another group of the same name (`FrameValidator`). Nodes of different releases exchange
+ * frames during a deploy.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";

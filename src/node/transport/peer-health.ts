@@ -1,10 +1,8 @@
 /**
  * Records how a node's calls to each peer have ended.
  *
- * `Peers` counts the failed calls in the peer's `Link`. At a leader it also records the outcome and the duration of
- * each call with Raft's messages. The detectors in `leadership/` read them: to find a leader whose calls go badly, to
- * choose a successor that responds well, and to order the peers by distance. A period is the 10 s over which
- * `LeaderPlacement` compares the voters.
+ * Each node counts the failed calls. A leader also records the outcome and the duration of each call with Raft's
+ * messages. A period is the 10 s over which `LeaderPlacement` compares the voters.
  */
 
 import type { NodeId } from "../../raft/entry.ts";

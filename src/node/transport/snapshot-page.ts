@@ -3,8 +3,7 @@
  *
  * A snapshot is too large for one call, so the leader sends it in numbered pages, each inside an ordinary frame. The
  * `cutId` names the preserved state to which a page belongs. The receiver stages the pages beside its tables, and each
- * answer says how many it has. A running checksum covers all pages so far. `PeerCalls` and `ReplicatedObject` use these
- * functions.
+ * answer says how many it has. A running checksum covers all pages so far.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
@@ -16,7 +15,6 @@ const magic = 0xd12b;
 /** Incremented with every change that an older node could not read. */
 export const partVersion = 2;
 
-/** One page of a snapshot. */
 export interface SnapshotPage {
   /** The message that installs the snapshot when the receiver has all pages. */
   readonly message: InstallSnapshot;

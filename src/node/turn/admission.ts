@@ -2,8 +2,8 @@
  * Limits how many requests a node works on at the same time, so that each accepted one is answered soon.
  *
  * Without a limit, an overloaded node would queue requests until all of them time out, and the clients' retries would
- * add more. So `Proposals` and `ReadRequests` ask a `RequestGate` first, and refuse a request at once if too many are
- * open. The limit follows the rate at which the node has lately answered, which is measured in short windows.
+ * add more. So the node refuses a request at once if too many are open. The limit follows the rate at which the node
+ * has lately answered, which is measured in short windows.
  */
 
 import type { CallOutcome } from "../../protocol/calls.ts";

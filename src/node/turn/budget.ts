@@ -2,13 +2,11 @@
  * Limits how much of an application's code runs on the leader before Raft may run again.
  *
  * A leader runs the methods of a replicated class itself, and no heartbeat leaves meanwhile. If heartbeats stop for an
- * election timeout, the others elect another leader, and the work is lost. A **slice** is one stretch of such code that
- * keeps all other events out: a batch of commands, or a transaction with code of a wrapped class that continues after a
- * wait. Each command or continuation in it is a step.
+ * election timeout, the others elect another leader, and the work is lost.
  *
  * A slice therefore ends after a time, and a pause lets Raft's events run. But on Cloudflare the clock stands still
  * while code runs. So a slice also ends after a count of steps, which adapts to the time that earlier slices turn out
- * to have taken. `Preparation` owns the budget.
+ * to have taken. A step is one command, or one continuation of a wrapped class after a wait.
  */
 
 import type { Scheduler } from "./scheduler.ts";

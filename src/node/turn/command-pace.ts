@@ -2,9 +2,8 @@
  * Limits the work and the bytes of the commands that a leader proposes at a time.
  *
  * If a leader proposed all queued commands at once, a short write would wait until every large one before it was stored
- * and applied. So `Proposals` asks here for each command of a batch. Work is the number of rows that applying a command
- * reads or writes (`StateMachine.workOf`), and is 0 for most. A prepared command is one that the leader runs before it
- * proposes its effects (`StateMachine.prepare`).
+ * and applied. Work is the number of rows that applying a command reads or writes (`StateMachine.workOf`), and is 0 for
+ * most.
  */
 
 /** The most work of commands that are proposed and not applied yet, unless it is a single one. */
@@ -81,7 +80,6 @@ export class CommandPace {
     return !this.isFull;
   }
 
-  /** Called when a command with work was proposed. */
   proposed(index: number, work: number): void {
     this.open.push({ index, work });
   }

@@ -2,12 +2,11 @@
  * Lets the state machine compute the effects of commands before the leader proposes them (`StateMachine.prepare`).
  *
  * The methods of a replicated class may use the clock and randomness, so the nodes can't each run them. Instead the
- * leader runs a command once, and the log gets entries with the changed rows. That is to prepare the command. It must
- * see the effects of all earlier commands, so only one batch is under way at a time.
+ * leader runs a command once, and the log gets entries with the changed rows. A command must see the effects of all
+ * earlier commands, so only one batch is under way at a time.
  *
- * `Proposals` and the state machine's timer get their entries from this class. A batch is postponed if the `Budget`
- * demands a pause, or if the state machine finishes it after this turn. It is blocked while the nodes still compare
- * their states, or disagree on their code.
+ * A batch is postponed if the `Budget` demands a pause, or if the state machine finishes it after this turn. It is
+ * blocked while the nodes still compare their states, or disagree on their code.
  */
 
 import { firstGuardedRules } from "../../raft/entry.ts";
@@ -20,7 +19,7 @@ import type { Scheduler } from "./scheduler.ts";
 
 /**
  * Whether a restarted leader must be elected again instead of continuing its term. Its first command may depend on the
- * version of the state machine that its peers run (their rules), and only an election shows that in time.
+ * rules that its peers know, and only an election shows that in time.
  */
 export function needsElection(machine: HostedMachine): boolean {
   return machine.prepare !== undefined && machine.needsRules !== false;

@@ -6,7 +6,7 @@
  * the caller has set a maximum age or a minimum index.
  *
  * `ReadSteps` does the second half. A long query would block the node and its heartbeats, so the state machine reads it
- * in steps, and other events run in between. The driver owns both.
+ * in steps, and other events run in between.
  */
 
 import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../../protocol/calls.ts";
@@ -52,7 +52,6 @@ export interface ReadsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "t
   wakeGroup(suspect: null, nowMs: number): void;
 }
 
-/** Lets each read wait until this node's state is as recent as the read requires. */
 export class ReadRequests {
   private readonly driver: ReadsDriver;
   /** Reads that wait for the proof that their leader still led. */
@@ -226,7 +225,6 @@ const maxRetainedBytes = 16 * 1024 * 1024;
 
 const noResult = new Uint8Array(0);
 
-/** Answers reads from the state machine, long ones in steps, between which the node handles other events. */
 export class ReadSteps {
   private readonly current: (nowMs: number) => HostedMachine;
   private readonly raft: Pick<Raft, "log" | "clusterTime" | "configuration">;
@@ -304,7 +302,6 @@ export class ReadSteps {
     this.ensureProgress();
   };
 
-  /** Ends all reads with this refusal. */
   stop(refusal: Refused): void {
     const reads = [...this.fresh, ...[...this.running, ...this.waiting].map(({ read }) => read)];
     for (const { share } of this.running) share?.release();

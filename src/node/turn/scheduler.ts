@@ -2,8 +2,7 @@
  * Runs the tasks of a node later, with at most one timer for each.
  *
  * Many events ask for the same later work, such as proposing the next batch. With a plain `setTimeout` each of them
- * would add a timer. The parts of a node call `after` instead, as often as they like. In the simulator it runs on
- * simulated timers.
+ * would add a timer.
  */
 
 import type { Timers } from "../base/timers.ts";

@@ -3,8 +3,7 @@
  * due.
  *
  * A state machine has no clock of its own. To end a lease, for example, it names a cluster time (`nextTimerMs`), and
- * the leader proposes its `timerCommand` when that time has come. The core knows when to wake, but nothing about the
- * state machine. So the driver calls `propose` at the start of each turn, and `tell` at its end.
+ * the leader proposes its `timerCommand` when that time has come.
  */
 
 import type { HostedMachine } from "../contract/internal.ts";

@@ -1,9 +1,9 @@
 /**
  * Walks through the values that contain other values: arrays, maps, sets, errors and plain objects.
  *
- * The codec looks into the arguments and results of calls in order to encode them. The output gate, which delays what a
- * class sends until its writes are committed, searches them for streams and functions. If the gate missed a kind of
- * container that the codec carries, a stream in it could leave too early. So both rely on `contentsOf`.
+ * The codec looks into the arguments and results of calls in order to encode them. The output gate searches them for
+ * streams and functions. If the gate missed a kind of container that the codec carries, a stream in it could leave too
+ * early. So both rely on `contentsOf`.
  */
 
 import { standIns } from "./stand-ins.ts";

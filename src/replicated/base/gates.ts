@@ -2,10 +2,8 @@
  * The contract between the wrappers of `fetch`, timers and bindings, and the code that delays what passes through them.
  *
  * Suppose that a method stores an order and then calls a payment service. If the call left at once and the write failed
- * to commit, the customer would be charged for no order. So each "way out" of a class is wrapped (`ways-out.ts`), and
- * hands its call to an "output gate", which makes it once a majority has the earlier writes. If the class may wait for
- * the result, that returns through an "input gate". The code between two such waits is a "segment". `Life` implements
- * both gates.
+ * to commit, the customer would be charged for no order. So each way out hands its call to the output gate, which makes
+ * it once a majority has the earlier writes. If the class may wait for the result, that returns through the input gate.
  */
 
 /** Returns a namespace whose calls count towards those that a node may make at once. */

@@ -34,7 +34,6 @@ export function writeMark(sql: Sql, name: string, value: number): void {
   sql.exec("INSERT OR REPLACE INTO replicated_marks VALUES (?, ?)", name, value);
 }
 
-/** Deletes each mark whose name begins with `prefix`. */
 export function deleteMarks(sql: Sql, prefix: string): void {
   if (exists(sql)) sql.exec("DELETE FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
 }

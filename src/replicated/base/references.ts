@@ -1,9 +1,8 @@
 /**
  * Applies the platform's rules for the members of a reference, whichever way it leaves its class.
  *
- * A "reference" is a function or an `RpcTarget` that RPC passes without copying it, so that its receiver can call back.
- * The library runs those calls itself, because their writes must be replicated. It must then expose the same members as
- * the platform would: the inherited methods of a target, for example, but not its own fields.
+ * The library runs the calls of a reference itself, because their writes must be replicated. It must then expose the
+ * same members as the platform would: the inherited methods of a target, for example, but not its own fields.
  */
 
 import { contentsOf } from "./containers.ts";

@@ -1,8 +1,7 @@
 /**
  * Lists the stand-ins, which a replicated class gets in place of bindings, stubs and the results of their calls.
  *
- * A stand-in is a proxy that looks like an empty object, but is not data. `deferred-calls.ts` and `gated-calls.ts` make
- * them.
+ * A stand-in is a proxy that looks like an empty object, but is not data.
  */
 
 /**

@@ -2,9 +2,9 @@
  * Collects the rest of a call from the node that runs it.
  *
  * A call of a class from `replicate()` can wait for the outside, or return a long stream, while a command has to end at
- * once. The command's result is then a "claim": the id of the call, and the node on which it goes on. The caller
- * fetches the real result or the body from that node. That can take any time, so it also keeps asking whether the node
- * still has the call. If not, the call is `interrupted`.
+ * once. The command's result is then a claim, and the caller fetches the real result or the body from the claim's node.
+ * That can take any time, so it also keeps asking whether the node still has the call. If not, the call is
+ * `interrupted`.
  */
 
 import { concatenate } from "../../bytes/records.ts";

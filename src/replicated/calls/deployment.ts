@@ -3,7 +3,7 @@
  *
  * The code for Raft groups finds its nodes through the binding `RAFT_NODE`. The nodes of a replicated class are objects
  * of that class, whose binding the user has named. So callers and nodes use a copy of the environment in which
- * `RAFT_NODE` is that binding. This file builds it, and reads the variables that only classes use.
+ * `RAFT_NODE` is that binding.
  */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
@@ -25,7 +25,6 @@ export function circumstances(env: object): Circumstances {
   return { timeMs: Date.now(), seed: crypto.getRandomValues(new Uint8Array(seedBytes)), hosts: effectHosts(env) };
 }
 
-/** The hosts that effects may call. */
 export function effectHosts(env: object): readonly string[] {
   const hosts: unknown = "RAFT_EFFECT_HOSTS" in env ? env.RAFT_EFFECT_HOSTS : [];
   if (Array.isArray(hosts) && hosts.every((host) => typeof host === "string")) return hosts;

@@ -1,10 +1,4 @@
-/**
- * Sends commands and queries to the groups of replicated objects.
- *
- * The stubs, effects, moves and backups call an object's methods through `read` and `write`. Those encode the call,
- * pass it to a `ClusterClient`, which finds the leader and retries, and decode the result. A `Target` names the
- * object's group, and has the binding and the timeout.
- */
+/** Sends commands and queries to the groups of replicated objects. */
 
 import { drawCallId } from "../../cluster/client/call-keys.ts";
 import { ApiError } from "../../cluster/base/errors.ts";

@@ -20,7 +20,6 @@ export const maxResultBytes = 1_500_000;
  */
 export const maxCollectedBytes = 32 * 1024 * 1024;
 
-/** An outcome that is encoded already. */
 export class Encoded {
   readonly bytes: Uint8Array;
 

@@ -1,10 +1,9 @@
 /**
  * Reduces the errors in the calls of a wrapped class to what the platform would carry under the flags of this Worker.
  *
- * A wrapped class was written for an ordinary Durable Object, and its callers for the platform's RPC. Depending on the
- * compatibility flags, that drops an error's own fields and its class. Our codec carries more, so callers would see
- * other errors after `replicate()` than before. So the leader passes arguments, results and errors through these
- * functions before it encodes them.
+ * The callers of a wrapped class were written for the platform's RPC. Depending on the compatibility flags, that drops
+ * an error's own fields and its class. Our codec carries more, so callers would see other errors after `replicate()`
+ * than before. So the leader passes arguments, results and errors through these functions before it encodes them.
  */
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";

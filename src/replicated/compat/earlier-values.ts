@@ -4,8 +4,7 @@
  * In 0.2.0, `ctx.storage.put` in a constructor wrote to the node's own key-value storage, and was not replicated. Later
  * releases keep such values in a replicated table, where the class would no longer find the old ones. So each node
  * copies its old values into `earlierValuesTable` when it starts, and reads them from there. The first write or
- * migration then takes the leader's copy into the replicated table, through the log. "Recorded" SQL is that whose
- * writes enter the log.
+ * migration then takes the leader's copy into the replicated table, through the log.
  */
 
 import { hasTable } from "../../sql/definitions.ts";

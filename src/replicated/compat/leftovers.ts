@@ -4,7 +4,7 @@
  * In 0.2.0 a constructor ran its SQL directly on each node. The tables and triggers from that time, its "leftovers",
  * can break the present way of replication: rowids differ between nodes, and a trigger would run a second time when a
  * node applies the changed rows. So `ClassState` lets no call write to such an object until one migration has repaired
- * both. "Recorded" SQL is that whose writes enter the log.
+ * both.
  */
 
 import { isVirtual } from "../../sql/definitions.ts";

@@ -1,9 +1,8 @@
 /**
  * Decides which URLs effects may call.
  *
- * An effect is a request that a method has asked for with `this.after()`, and its URL can come from the method's
- * caller. So it must be a public https address whose host `RAFT_EFFECT_HOSTS` lists. That is checked when the method
- * adds the effect, and again before each try.
+ * An effect's URL can come from the caller of the method that adds it. So it must be a public https address whose host
+ * `RAFT_EFFECT_HOSTS` lists. That is checked when the method adds the effect, and again before each try.
  */
 
 const loopback = new Set(["localhost", "127.0.0.1", "[::1]"]);

@@ -1,10 +1,9 @@
 /**
  * Lets the effects of a closed object travel in its backup.
  *
- * An effect is a request or a message that a method has asked for with `this.after()`, and that waits in a table until
- * it has happened. A restore asks whether to send the effects of an export, because a running object may have sent them
- * since. An object that `RAFT_MAINTENANCE` has closed sends none, so its effects need no such choice. It copies each
- * into a due row of its schedules. The object that opens with those rows turns them into effects again.
+ * A restore asks whether to send the effects of an export, because a running object may have sent them since. An object
+ * that `RAFT_MAINTENANCE` has closed sends none, so its effects need no such choice. It copies each into a due row of
+ * its schedules. The object that opens with those rows turns them into effects again.
  *
  * A later restore of that backup brings the rows once more, and the effects must not happen twice. So each copy names
  * its "origin", a random number for the object that has made it. An object stores a mark for each origin with the last
@@ -24,7 +23,7 @@ const firstId = 2 ** 52;
 const prefix = "#effect ";
 const maxBytesPerCommand = 32_000_000;
 const uncopied = `replicated_effects WHERE ${firstId} + number NOT IN (SELECT id FROM replicated_schedules)`;
-/** The name of the mark (a named number in a replicated table) that stores this object's origin. */
+/** The name of the mark that stores this object's origin. */
 const originMark = "effects origin";
 /**
  * Returns the name of the mark that stores the number of the last effect that this object has had from an origin. One

@@ -1,9 +1,8 @@
 /**
  * Connects the runner of effects with the group of its object.
  *
- * An effect is a request or a message that a method has asked for with `this.after()`. `EffectRunner` decides which
- * ones to make, and has no I/O of its own. This host makes them within the node's limit of connections, and proposes
- * their results as a command.
+ * `EffectRunner` decides which effects to make, and has no I/O of its own. This host makes them within the node's limit
+ * of connections, and proposes their results as a command.
  */
 
 import { groupTarget } from "../../cluster/access/target.ts";

@@ -2,11 +2,8 @@
  * Makes the effects of an object while its node leads, those for one target after each other, and reports what came of
  * them.
  *
- * An effect is a request or a message that a method has asked for with `this.after()`. It waits in a replicated table
- * (`Effects`), and its "target" is the host, queue, service or object that it goes to. The machine calls `check`
- * whenever it has applied commands. The runner makes the due effects, and "reports" their results as a command, which
- * removes them from the table. If the leader is lost before that commits, the next one makes them again, with the same
- * ids.
+ * The runner makes the due effects, and "reports" their results as a command, which removes them from their table. If
+ * the leader is lost before that commits, the next leader makes them again, with the same ids.
  */
 
 import { utf8Bytes } from "../../bytes/records.ts";
@@ -14,7 +11,6 @@ import { commandCopies, isolate, type Share, smallBytes } from "../../support/me
 import { measure } from "../../support/size.ts";
 import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 
-/** What the runner needs from its node. */
 export interface EffectHost {
   leads(): boolean;
   /** How many effects may be under way. The platform allows an object few calls at the same time, and Raft needs some of them. */

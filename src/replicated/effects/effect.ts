@@ -3,7 +3,7 @@
  *
  * A replicated method can't call the outside itself, because its writes may still fail to commit. So it describes the
  * request or message as an `Effect`, and passes that to `this.after()`. The effect is stored with the method's writes,
- * and the leader makes it after the commit. This file has the public types, and validates an effect when it is added.
+ * and the leader makes it after the commit.
  */
 
 import { hostRefusal } from "./allowed-hosts.ts";

@@ -1,13 +1,12 @@
 /**
  * Keeps the effects that methods asked for until they have happened or were given up.
  *
- * An effect is a request or a message that a method passes to `this.after()`. It is stored in a replicated table
- * together with the method's writes, so any leader can make it after the commit (`EffectRunner`). The leader reports
- * each try through the log. `apply` then deletes the effect and runs the method that awaits its result, or plans the
- * next try.
+ * An effect is stored in a replicated table together with the method's writes, so any leader can make it after the
+ * commit (`EffectRunner`). The leader reports each try through the log. `apply` then deletes the effect and runs the
+ * method that awaits its result, or plans the next try.
  *
- * Effects with the same "target", such as one host or one queue, happen in order. So the count of tries and the pause
- * after a failure belong to the target.
+ * Effects with the same target happen in order. So the count of tries and the pause after a failure belong to the
+ * target.
  */
 
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
@@ -20,7 +19,6 @@ import type { Schedules } from "./schedules.ts";
 import { decodeValue, encodeUpTo } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
 
-/** An effect that is to happen now. */
 export interface DueEffect {
   readonly target: string;
   /** Grows from one effect to the next. */

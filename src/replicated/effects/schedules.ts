@@ -3,11 +3,11 @@
  *
  * `this.schedule()` and `setAlarm()` add a row to a replicated table, in the same transaction as the method's other
  * writes. When the earliest row is due, the leader proposes the machine's timer. That command calls `timeHasCome`,
- * which deletes the row and runs its method, so both commit together. If the method throws, the same row is put back with
- * a later `due_ms`. So a retry takes no further space, and its id still cancels it.
+ * which deletes the row and runs its method, so both commit together. If the method throws, the same row is put back
+ * with a later `due_ms`. So a retry takes no further space, and its id still cancels it.
  *
  * Each row has two times: `due_ms` in the cluster's time, by which timers run, and `time_ms` on the clock that methods
- * see. A "mark" is a named number in a replicated table (`marks.ts`).
+ * see.
  */
 
 import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";

@@ -2,7 +2,7 @@
  * Hands the client's end of each socket to the calling Worker, with a lifeline for its `SocketWatchdog`.
  *
  * The `fetch` of a class from `replicate()` runs as a command, and a WebSocket can't travel in a command's result. So
- * the leader keeps the socket here, and returns a "claim" with its id. The Worker then collects the socket in a second
+ * the leader keeps the socket here, and returns a claim with its id. The Worker then collects the socket in a second
  * request. It also asks for a "lifeline", another socket on which the node echoes probes, so that the Worker can tell
  * whether the node hangs.
  */
@@ -27,7 +27,7 @@ export class ClientEnds {
     this.lifelines = new Set(own.getWebSockets(lifelineTag));
   }
 
-  /** A socket can't travel in the result of a call, so the caller gets a claim for it after the commit. */
+  /** The caller gets the claim after the commit. */
   offer(client: WebSocket, life: Life): Claim {
     const [{ host, instance }, endWait] = [life, life.busy()];
     const claim = { node: host.node, id: crypto.getRandomValues(new Uint8Array(callIdBytes)) };

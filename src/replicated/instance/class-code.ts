@@ -2,9 +2,8 @@
  * Finds the constructor, the methods and the hooks of a class, for any of its instances.
  *
  * The state machine knows a call only by the name of its method. It asks this class for the `Code` of that name: a
- * function that runs the method on the instance of the present call, and whether it may await. The hooks are
- * `onCreate`, `onMigrate` and `alarm`. This version serves classes that extend `Replicated`, and `WaitingCode` adapts
- * it to those from `replicate()`.
+ * function that runs the method on the instance of the present call, and whether it may await. This version serves
+ * classes that extend `Replicated`, and `WaitingCode` adapts it to those from `replicate()`.
  */
 
 import type { ClassConstructor, Code, SetupRuns } from "../base/replicated-class.ts";
@@ -21,7 +20,6 @@ import type { Instance } from "./instances.ts";
  */
 export const startMethod = "#start";
 
-/** A class as its node sees it. */
 export interface ClassDefinition {
   /** See `ReplicatedClass.isWrapped`. */
   readonly isWrapped?: boolean;

@@ -1,8 +1,7 @@
 /**
  * The engine of a class that extends `Replicated`: each call is one command.
  *
- * An engine is what `ClassHost` uses to find the code for each event. This one changes neither the storage nor the
- * sockets.
+ * It changes neither the storage nor the sockets.
  */
 
 import type { Engine, EngineKind } from "../engine.ts";

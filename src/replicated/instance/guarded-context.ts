@@ -2,9 +2,9 @@
  * Keeps a replicated class from bypassing the log through its `ctx`.
  *
  * A user's class and its Raft node are the same Durable Object, and get the same `ctx`. A write through the real
- * `ctx.storage` would change one node only. So `ClassHost` calls `guardContext` before the class's constructor runs. It
- * redirects the storage to the replicated one, and makes the members that can't be replicated throw an error that names
- * an alternative.
+ * `ctx.storage` would change one node only. So before the class's constructor runs, `guardContext` redirects the
+ * storage to the replicated one, and makes the members that can't be replicated throw an error that names an
+ * alternative.
  */
 
 /** What a class can use of the storage. */

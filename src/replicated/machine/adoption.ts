@@ -3,8 +3,7 @@
  *
  * A class that extends `Replicated` creates its tables in `onCreate`, so a move or a restore only has to bring rows. A
  * class from `replicate()` has no such hook: its tables are whatever its calls have created. So it "adopts" those of
- * the source, by dropping its own and running the source's `CREATE` statements. `Methods` calls these functions for
- * each step of such a copy.
+ * the source, by dropping its own and running the source's `CREATE` statements.
  */
 
 import type { SchemaEntry } from "../../sql/table-shape.ts";

@@ -1,9 +1,8 @@
 /**
  * Computes the digests by which the nodes of a replicated object compare their rows and definitions.
  *
- * The nodes of a group compare checksums of their tables, to find a replica that differs. `ClassMachine.digest` uses
- * this class for that. A "shape" describes the key and the columns of one table, and so how its rows are read. The
- * "parts" are the library's own features, such as schedules, whose tables a node creates only when it first needs them.
+ * A "shape" describes the key and the columns of one table, and so how its rows are read. A node creates the tables of
+ * the parts only when it first needs them.
  */
 
 import { machineTables } from "../../sql/definitions.ts";

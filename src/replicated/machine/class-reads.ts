@@ -1,10 +1,9 @@
 /**
  * Runs the methods that only read on the applied rows of any node, without the log.
  *
- * A method that a class lists in `static reads` needs no entry, so `ClassMachine` passes its calls to this class, on
- * the leader or on a follower. It does need an instance that was constructed on the applied rows. A query is
- * synchronous, but a constructor can await. In that case the construction runs in later events, and the read waits for
- * `constructing`.
+ * A method that a class lists in `static reads` needs no entry, so it runs on the leader or on a follower. It does need
+ * an instance that was constructed on the applied rows. A query is synchronous, but a constructor can await. In that
+ * case the construction runs in later events, and the read waits for `constructing`.
  */
 
 import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";

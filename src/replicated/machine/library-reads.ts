@@ -2,7 +2,6 @@
  * Answers the reads that the library itself sends to an object, which run no code of the class.
  *
  * Exports, backups and the lookup of ids send queries with method names that no class can have, such as `#export`.
- * `ClassMachine` offers each query to `libraryRead` before it looks for a method of the class.
  */
 
 import type { Sql } from "../../sql/sql.ts";

@@ -1,9 +1,8 @@
 /**
  * The log's record of a replicated object's command: its changes, which every node repeats.
  *
- * Only the leader runs a command. It encodes the outcome with `encodeRecord`, and every node decodes that when the
- * entry is committed. A record is that of a command, with its result, or that of a migration. Its changes are SQL
- * statements with their bindings. A record that is too long for one entry is split into pieces.
+ * Only the leader runs a command. A record is that of a command, with its result, or that of a migration. Its changes
+ * are SQL statements with their bindings. A record that is too long for one entry is split into pieces.
  */
 
 import { laterFormat } from "../../bytes/later-format.ts";

@@ -1,9 +1,8 @@
 /**
  * Creates the tables for schedules, effects, connections, long records and imports when the first of them gets a row.
  *
- * These features of the library are called the "parts" of an object, and most objects use none of them. So each part
- * gets a `PartTables` in place of the database. Until the first `INSERT`, it only remembers their `CREATE` statements,
- * and returns no rows for any query.
+ * Most objects use none of these parts. So each part gets a `PartTables` in place of the database. Until the first
+ * `INSERT`, it only remembers their `CREATE` statements, and returns no rows for any query.
  */
 
 import type { Value } from "../../sql/insert-rows.ts";

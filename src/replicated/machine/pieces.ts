@@ -2,8 +2,7 @@
  * Joins the pieces of a long record, which are separate entries of the log.
  *
  * A record has all changes of one call or migration, and can be larger than the 2 MB row that stores an entry. The
- * leader then splits it. `ClassMachine` passes each applied piece to this class, which keeps them in a table until the
- * last one completes the record.
+ * leader then splits it. The applied pieces stay in a table until the last one completes the record.
  */
 
 import type { Sql } from "../../sql/sql.ts";

@@ -1,9 +1,8 @@
 /**
  * Remembers the last refusal that no caller has seen, such as that of `fetch` in an alarm.
  *
- * A refusal is an error that the library throws where an ordinary Durable Object would have gone on. It usually reaches
- * the caller of the method. But an alarm or background work has no caller, so its author might never learn of it. So
- * the node stores the last such refusal, and its status shows that for a week.
+ * A refusal usually reaches the caller of the method. But an alarm or background work has no caller, so its author
+ * might never learn of it. So the node stores the last such refusal, and its status shows that for a week.
  */
 
 import { hasTable } from "../../sql/definitions.ts";

@@ -1,8 +1,8 @@
 /**
  * Computes a digest of a plain object's data.
  *
- * A plain object is an ordinary Durable Object. `Mover` compares the digest with that from the time of the move, to
- * notice writes that the plain object has taken since.
+ * `Mover` compares the digest with that from the time of the move, to notice writes that the plain object has taken
+ * since.
  */
 
 import { encodeHex } from "../../bytes/hex.ts";

@@ -1,10 +1,9 @@
 /**
  * Runs the class of a plain object that can move, and ends its calls and connections when it does.
  *
- * "Plain" means the user's ordinary Durable Object class. A move copies the object's data for the last time, and then
- * refuses its writes. Work that is still under way at that moment would fail halfway. So `Mover` passes all events
- * through this class, which tracks open calls, streamed bodies, background work and WebSockets. The move first waits
- * for them (`drain`), and fails those that remain (`interrupt`).
+ * A move copies the object's data for the last time, and then refuses its writes. Work that is still under way at that
+ * moment would fail halfway. So `Mover` passes all events through this class, which tracks open calls, streamed bodies,
+ * background work and WebSockets. The move first waits for them (`drain`), and fails those that remain (`interrupt`).
  */
 
 import { Deadline, pause } from "../../support/time.ts";

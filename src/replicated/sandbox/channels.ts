@@ -2,10 +2,10 @@
  * Holds back what a class sends within a call that has already left: the chunks of an upload, and the results of
  * callbacks.
  *
- * Nothing may leave a class from `replicate()` before its earlier writes are committed, so its calls wait at an "output
- * gate". But a call can carry a stream or a callback, through which the class sends more later. Suppose that it writes
- * a row, and then feeds a chunk about that row into a running upload. That chunk must wait too. So `gated-calls.ts` and
- * `global-fetch.ts` replace such arguments with the gated ones from this file.
+ * Nothing may leave a class from `replicate()` before its earlier writes are committed, so its calls wait at the output
+ * gate. But a call can carry a stream or a callback, through which the class sends more later. Suppose that it writes a
+ * row, and then feeds a chunk about that row into a running upload. That chunk must wait too. So such arguments are
+ * replaced with gated ones.
  */
 
 import { type Gates, presentInstance, unlessDropped, whenReleased } from "./gates.ts";
@@ -66,8 +66,8 @@ function isOfBytes(stream: ReadableStream): boolean {
 }
 
 /**
- * Returns a function that runs a callback of the present instance as a new segment, which is a stretch of the class's
- * code between two waits. The callback's result or error is held back until its writes have committed.
+ * Returns a function that runs a callback of the present instance as a new segment. The callback's result or error is
+ * held back until its writes have committed.
  */
 export function gatedEntry(gates: Gates, calledBack: () => void): Entry {
   const [instance, inContext] = [presentInstance(), keepContext()];

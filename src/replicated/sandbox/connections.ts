@@ -2,10 +2,10 @@
  * Holds back what a class sends over a connection of its own: a TCP socket, or a WebSocket that it has accepted.
  *
  * Nothing may leave a replicated class before its earlier writes are committed. A connection outlasts the call that
- * opened it, so each write to it has to wait at that "output gate" by itself. `ways-out.ts` installs these interceptors
- * on the platform's prototypes, for the whole isolate. They pass on the calls of all other code unchanged.
+ * opened it, so each write to it has to wait at the output gate by itself. `ways-out.ts` installs these interceptors on
+ * the platform's prototypes, for the whole isolate. They pass on the calls of all other code unchanged.
  *
- * An instance of a class from `replicate()` that may wait has lasting "gates" (`presentGates`). Any other replicated
+ * An instance of a class from `replicate()` that may wait has lasting gates (`presentGates`). Any other replicated
  * method has an output gate only while it runs (`presentOutput`).
  */
 

@@ -3,8 +3,8 @@
  *
  * The calls that a method makes to the outside are "left" until its writes have committed, and then all become due at
  * once. But a Durable Object can wait for only six calls at a time, and Raft needs some of those for its own messages.
- * So `ClassHost` gives each node this queue, which starts the calls in order as slots become free, and limits the
- * memory of those that wait.
+ * So each node has this queue, which starts the calls in order as slots become free, and limits the memory of those
+ * that wait.
  */
 
 import type { CallBudget } from "../../node/transport/call-budget.ts";

@@ -1,9 +1,9 @@
 /**
  * Shows a wrapped class one of its sockets, whose `send` and `close` pass the output gate.
  *
- * A wrapped class is one from `replicate()`. Suppose that it stores a chat message and sends it to all clients. If the
- * write then fails to commit, they have seen a message that does not exist. So we replace `send` and `close` on each of
- * its sockets, and queue the real calls at the "output gate", which runs them once a majority has the earlier writes.
+ * Suppose that the class stores a chat message and sends it to all clients. If the write then fails to commit, they
+ * have seen a message that does not exist. So we replace `send` and `close` on each of its sockets, and queue the real
+ * calls at the output gate.
  */
 
 import { utf8Bytes } from "../../bytes/records.ts";

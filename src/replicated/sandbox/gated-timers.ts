@@ -3,7 +3,7 @@
  *
  * A timer's callback in a class from `replicate()` can write. If it ran straight from the runtime, it would be outside
  * of any transaction that records its writes. So the wrapped `setTimeout` and its relatives call `startTimer`. When the
- * real timer fires, the callback waits at the instance's input gate, and then runs in a "segment" of its own (`Life`).
+ * real timer fires, the callback waits at the instance's input gate, and then runs in a segment of its own.
  */
 
 import { type Gates, presentGates, presentInstance } from "./gates.ts";

@@ -1,10 +1,8 @@
 /**
  * Connects the code of an instance that may await the outside with its input gate and its output gate.
  *
- * An instance of a class from `replicate()` has both gates (`Life`). The output gate delays each outgoing call until a
- * majority has the writes before it. The input gate lets waiting code continue only at the start of a "segment", a
- * transaction in which its writes are recorded. The wrappers of `fetch`, timers and bindings are shared by the whole
- * isolate, so they use these functions to find the gates of the running code by its async context.
+ * The wrappers of `fetch`, timers and bindings are shared by the whole isolate, so they use these functions to find the
+ * gates of the running code by its async context.
  */
 
 import type { Instance } from "../instance/instances.ts";

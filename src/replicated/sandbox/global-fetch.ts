@@ -2,9 +2,9 @@
  * Stands between a class and the global `fetch`, whether that is the platform's, a tracer's or the mock of a test.
  *
  * A request of a replicated class must not leave before the class's earlier writes are committed. So `ways-out.ts`
- * wraps the global `fetch` with `holdFetch`, for the whole isolate. A call from such a class waits at its "output
- * gate", and a call from any other code passes. A class from `replicate()` that may wait also has an input gate,
- * through which the response returns. `gates` stands for that pair.
+ * wraps the global `fetch` with `holdFetch`, for the whole isolate. A call from such a class waits at its output gate,
+ * and a call from any other code passes. A class from `replicate()` that may wait also has an input gate, through which
+ * the response returns. `gates` stands for that pair.
  *
  * An ordinary Durable Object that is `movable` uses the wrapper too, to learn which requests are open before it moves.
  */

@@ -1,8 +1,4 @@
-/**
- * Finds the life of an instance whose class may wait.
- *
- * A `Life` has the input gate and the output gate of one instance of a class from `replicate()`.
- */
+/** Finds the life of an instance whose class may wait. */
 
 import { gatesOf } from "./gates.ts";
 import type { Life } from "../wrapped/life.ts";

@@ -2,10 +2,10 @@
  * Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform
  * does.
  *
- * Each such callback is a "section". Suppose that a method starts two `storage.transaction()`s in a `Promise.all`. The
- * platform runs the second after the first, and the class relies on that. Here the whole call is already one
- * transaction, so the library only imitates them, and has to keep that order itself. This file serves classes whose
- * calls end within their command. One that may wait for the outside uses `CriticalSections`.
+ * Suppose that a method starts two `storage.transaction()`s in a `Promise.all`. The platform runs the second after the
+ * first, and the class relies on that. Here the whole call is already one transaction, so the library only imitates the
+ * two, and has to keep that order itself. This file serves classes whose calls end within their command. One that may
+ * wait for the outside uses `CriticalSections`.
  */
 
 import { asyncStorage } from "./late-code.ts";

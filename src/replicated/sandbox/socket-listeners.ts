@@ -1,10 +1,10 @@
 /**
  * Leads the events of a WebSocket on which a wrapped class has called `accept()` through its gates.
  *
- * A wrapped class is one from `replicate()`. The runtime would call its listeners directly, outside of any transaction
- * that records their writes. So `ways-out.ts` intercepts `accept` and `addEventListener` with these functions. Each
- * event waits at the instance's input gate, and its listener runs in a "segment", which is such a transaction. What the
- * class sends waits at the output gate until those writes are committed.
+ * The runtime would call the class's listeners directly, outside of any transaction that records their writes. So
+ * `ways-out.ts` intercepts `accept` and `addEventListener` with these functions. Each event waits at the instance's
+ * input gate, and its listener runs in a segment. What the class sends waits at the output gate until those writes are
+ * committed.
  */
 
 import { isVanished, reconnect } from "../codec/lifeline.ts";

@@ -3,8 +3,7 @@
  * them.
  *
  * A node drops the instance of a class whenever its fields may no longer fit the rows. A socket that it has accepted
- * would stay open, but no later instance would send to it. So `ClassHost` passes each response of `onRequest` through
- * `tiedTo`, and the client is asked to connect again.
+ * would stay open, but no later instance would send to it. So the client is asked to connect again.
  */
 
 import type { Instance } from "../instance/instances.ts";

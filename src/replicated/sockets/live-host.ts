@@ -3,7 +3,7 @@
  *
  * A client of `durable-raft/live` can be connected to any node, but only the leader can change the object. `Live`
  * therefore needs a way to propose commands: for the clients' messages, for the list of present clients, and to create
- * the tables. `ClassHost` builds that here, from a `ClientCalls` and a `PresenceReporter`.
+ * the tables.
  */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";

@@ -1,8 +1,7 @@
 /**
  * The request for a live connection, which the node also keeps while it hibernates.
  *
- * A live connection is the WebSocket of a client that uses `durable-raft/live`. The Worker encodes this request in
- * `connect()`, and the node's `Live` decodes it.
+ * A live connection is the WebSocket of a client that uses `durable-raft/live`.
  */
 
 export interface LiveRequest {

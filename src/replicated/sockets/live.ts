@@ -354,7 +354,6 @@ export class Live {
   }
 }
 
-/** A connection that ends at this node. */
 export class Viewer {
   readonly request: LiveRequest;
   readonly sink: Sink;

@@ -2,9 +2,9 @@
  * Reports this node's clients to the object, and confirms regularly that they are still connected.
  *
  * `this.connected()` lists the clients of all nodes from a replicated table (`PresentConnections`). Only the node that
- * has a socket knows when it opens or closes. So `Live` calls `changed`, and the reporter compares the real connections
- * with the table, and proposes the difference as a "report". It also reports when nothing has changed, because the
- * object removes the clients of a node that stays silent.
+ * has a socket knows when it opens or closes. So the reporter compares the real connections with the table, and
+ * proposes the difference as a "report". It also reports when nothing has changed, because the object removes the
+ * clients of a node that stays silent.
  */
 
 import type { LiveRequest } from "./live-request.ts";

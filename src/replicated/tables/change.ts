@@ -1,9 +1,4 @@
-/**
- * One statement of a record, with its bindings.
- *
- * A record is what the log has for one call or migration: the list of statements by which every node gets the same rows
- * as the leader.
- */
+/** One statement of a record, with its bindings. */
 
 import type { Value } from "../../sql/insert-rows.ts";
 import { encodeValue } from "../codec/values.ts";

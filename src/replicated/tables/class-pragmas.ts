@@ -4,10 +4,10 @@
  * A migration often runs `PRAGMA foreign_keys = OFF` before it rebuilds a table. We can't pass that to SQLite. The
  * class shares the connection with its node, where the setting would outlast the call, and no other node would have it.
  * So `ClassSql` gives each such pragma to this class, which only stores its value. It then puts statements with the
- * same effect around each write or definition (`CREATE`, `ALTER`, `DROP`) of the class. Those are its "frame".
+ * same effect around each write or definition of the class. Those are its "frame".
  *
- * A "wrapped" class was written for an ordinary ("plain") Durable Object, where a pragma lasts until the object
- * restarts. So it keeps its pragmas from one call to the next.
+ * In a plain object, a pragma lasts until the object restarts. So a wrapped class keeps its pragmas from one call to
+ * the next.
  */
 
 import { type ForeignKey, keyIndexes } from "../../sql/definitions.ts";

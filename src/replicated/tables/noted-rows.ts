@@ -1,10 +1,8 @@
 /**
  * Reads the rows whose keys the triggers have noted, as edits for the other nodes.
  *
- * While a user's method runs on the leader, triggers write a "note" for each change of a row: its table, its key, and
- * whether it was added, removed or updated. One row can have many notes. When the method has ended, `RowCapture` calls
- * `readEdits`, which groups the notes by key, and reads each row once as it is then. The result lists the rows to
- * delete, insert and update in each table.
+ * A note has the table and the key of a row, and whether it was added, removed or updated. One row can have many notes.
+ * So when the method has ended, the notes are grouped by key, and each row is read once as it is then.
  */
 
 import { notesTable } from "../../sql/own-names.ts";

@@ -3,8 +3,8 @@
  *
  * The leader has already run the triggers of a user's class and the actions of its foreign keys, and their effects are
  * among the changed rows. If a follower ran them again while it stores those rows, an `ON DELETE CASCADE` or a counting
- * trigger would take effect twice. So `statementsOf`, which `RowCapture` calls, surrounds the deletions, inserts and
- * updates with statements that switch those reactions and checks off.
+ * trigger would take effect twice. So `statementsOf` surrounds the deletions, inserts and updates with statements that
+ * switch those reactions and checks off.
  */
 
 import { parentsFirst } from "../../sql/definitions.ts";

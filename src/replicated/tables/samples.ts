@@ -4,7 +4,7 @@
  * If a call changes too many rows for the log, the log gets its statements instead (`repeatable.ts`). Their text can't
  * prove that they give the same rows again. So the leader keeps a sample of the changed rows, undoes the call, runs the
  * statements as a follower will, and compares. A difference fails the call before it reaches the log. The sample is
- * chosen among the "notes", which are the keys that triggers have listed for the changed rows.
+ * chosen among the notes.
  */
 
 import { notesTable } from "../../sql/own-names.ts";

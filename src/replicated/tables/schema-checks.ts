@@ -1,9 +1,8 @@
 /**
  * Compares a statement of a class with the schema, before the statement runs.
  *
- * `ClassSql` uses these checks for two purposes. Libraries repeat their `CREATE` and `ALTER` statements at each start,
- * and one that would change nothing need not count as a migration. And a few statements are refused, because they would
- * leave different data on each node.
+ * Libraries repeat their `CREATE` and `ALTER` statements at each start, and one that would change nothing need not
+ * count as a migration. A few statements are refused, because they would leave different data on each node.
  */
 
 import { folded } from "../../sql/tokens.ts";

@@ -2,16 +2,16 @@
  * Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows.
  *
  * Only the leader runs a method that writes, and the log carries the rows that it has changed. To find those,
- * `RowCapture` "watches" each table of the class: it adds triggers that "note" the key of every changed row in a side
+ * `RowCapture` "watches" each table of the class: it adds triggers that note the key of every changed row in a side
  * table. Which triggers a table needs, and whether a write could end differently on another node, depends on its
- * indexes, defaults and foreign keys. `readWatchedSchema` collects those facts, and `triggersOn` builds the triggers.
+ * indexes, defaults and foreign keys.
  *
  * `REPLACE` deletes the rows in its way without running triggers, so we look those up beforehand. Where that is
  * impossible, each `REPLACE` reads all keys of the table instead. That happens in these cases:
  *
  * - A unique index is on a comparison, or on a value computed from the rowid.
- * - A function that can fail is used by a column that is generated from the rowid, or by a partial unique index
- *   with a comparison.
+ * - A function that can fail is used by a column that is generated from the rowid, or by a partial unique index with a
+ *   comparison.
  * - The statement is `UPDATE OR REPLACE`, the table has a unique index and a `BEFORE UPDATE` trigger, and triggers
  *   update the table again.
  */

@@ -3,12 +3,11 @@
  *
  * A cron trigger backs up the objects of a class. It can't list them, and to ask each one for changes would wake them
  * all. So a changed object puts a "notice" into the R2 bucket of the backups, and the trigger lists the notices.
- * `ClassMachine` runs this class on every node, and the leader makes the calls of the bucket (`registration.ts`).
  *
- * A notice must survive an outage of R2 and the loss of the leader, so its state is in "marks", which are named numbers
- * in a replicated table. A write deletes the mark `saved` in its own entry, and the object then "owes" a notice. The
- * leader puts it, and confirms that through the log. Each backup starts with a command that sets `saved` and begins a
- * new "round", so a write during the backup leads to a notice with another key.
+ * A notice must survive an outage of R2 and the loss of the leader, so its state is in marks. A write deletes the mark
+ * `saved` in its own entry, and the object then "owes" a notice. The leader puts it, and confirms that through the log.
+ * Each backup starts with a command that sets `saved` and begins a new "round", so a write during the backup leads to a
+ * notice with another key.
  */
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";

@@ -1,7 +1,7 @@
 /**
  * Reads the `CREATE` statements that travel with the rows of a move or an export.
  *
- * A "wrapped" class, one from `replicate()`, has no hook that creates its tables. So it takes those of the source.
+ * A wrapped class has no hook that creates its tables. So it takes those of the source.
  */
 
 import { isVirtual, machineTables } from "../../sql/definitions.ts";

@@ -3,8 +3,7 @@
  *
  * A large export takes many requests, and pages that were read at different times would not fit together. The node
  * can't keep a transaction open for so long either. So it opens a "cut": triggers save the old version of each row that
- * is changed before the export has read it (`TableCut`). `exportStream` sends its requests to `ExportCut.answer` as
- * reads, all to the same node.
+ * is changed before the export has read it (`TableCut`).
  */
 
 import { countingTables, hasTable, readSequences } from "../../sql/definitions.ts";
@@ -34,7 +33,6 @@ export type CutRequest =
   | { readonly kind: "open" | "close"; readonly owner: string; readonly withEffects?: boolean }
   | { readonly kind: "read"; readonly id: string; readonly rest: Page };
 
-/** The next pages of a table. */
 export interface CutPages {
   readonly pages: readonly Page[];
   /** A page without rows, whose range is still to be read. */

@@ -2,8 +2,8 @@
  * Asks whether a class that is replicated under its old name has data in a plain object.
  *
  * Suppose that a user replaces `class Cart` with `class Cart extends Replicated`, without a move. The nodes of the
- * replicated object "ada" have other ids than the ordinary ("plain") object "ada" had, so it would start empty, and the
- * old data would seem to be lost. So a new replicated object first "visits" that old id. The object there only reads its
+ * replicated object "ada" have other ids than the plain object "ada" had, so it would start empty, and the old data
+ * would seem to be lost. So a new replicated object first "visits" that old id. The object there only reads its
  * storage.
  */
 

@@ -2,11 +2,9 @@
  * Remembers which tables each plain object has sent, so that a move neither replaces newer rows nor leaves deleted
  * ones.
  *
- * A move copies the tables of an ordinary ("plain") Durable Object into a replicated one. It can fail and be tried
- * again, and with `moveTables` several plain objects can move their tables into the same target. So a late attempt
- * could overwrite rows that the replicated object has changed since, or that another source has brought. The target
- * therefore keeps "marks", named numbers in a replicated table, for what each source has sent. `importPages` checks
- * each step against them.
+ * A move can fail and be tried again, and with `moveTables` several plain objects can move their tables into the same
+ * target. So a late attempt could overwrite rows that the replicated object has changed since, or that another source
+ * has brought. The target therefore keeps marks for what each source has sent.
  */
 
 import { machineTables } from "../../sql/definitions.ts";

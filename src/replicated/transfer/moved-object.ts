@@ -1,10 +1,10 @@
 /**
  * Keeps a plain object that has moved from taking writes again.
  *
- * After a move, the ordinary ("plain") Durable Object still has its old rows, and callers can still reach it. A write
- * there would be acknowledged, but the replicated object would never get it. So the move leaves a "mark", a value under
- * `movedKey`, and this file wraps the object's storage. Once the mark is set, writes throw an error. The class does not
- * see the mark in its lists, and `deleteAll` keeps it.
+ * After a move, the plain object still has its old rows, and callers can still reach it. A write there would be
+ * acknowledged, but the replicated object would never get it. So the move leaves a "mark", a value under `movedKey`,
+ * and this file wraps the object's storage. Once the mark is set, writes throw an error. The class does not see the
+ * mark in its lists, and `deleteAll` keeps it.
  */
 
 import { logAccess } from "../../cluster/base/log.ts";

@@ -1,9 +1,8 @@
 /**
  * Reads what a plain object has stored with `put`, as pages of the table in which a replicated object keeps it.
  *
- * A move copies tables, but SQL can't read the values in an ordinary ("plain") Durable Object's key-value storage. So
- * `TableCopy` lists them through this file, which presents them as the rows of a table with the columns `key` and
- * `value`.
+ * A move copies tables, but SQL can't read the values in a plain object's key-value storage. So `TableCopy` lists them
+ * through this file, which presents them as the rows of a table with the columns `key` and `value`.
  */
 
 import { encodeStored } from "../codec/values.ts";

@@ -1,10 +1,9 @@
 /**
  * Opens and closes a replicated object for a plain one that moves in or back. docs/internals/moves.md has the protocol.
  *
- * While an object moves between an ordinary ("plain") Durable Object and a replicated one, at most one of them may take
- * writes. The replicated object stores a number for that, its "residence". It is 0 before any move, odd while the
- * object is closed, and even while it serves. The plain object raises it step by step, with commands that the leader
- * passes to `changeResidence`.
+ * While data moves between a plain object and a replicated one, at most one of them may take writes. The replicated
+ * object stores a number for that, its "residence". It is 0 before any move, odd while the object is closed, and even
+ * while it serves. The plain object raises it step by step, with commands that the leader passes to `changeResidence`.
  *
  * A move must not overwrite an object that callers have already used. Rows that only the class's setup has inserted,
  * its "seeds", do not count as a use.

@@ -3,8 +3,7 @@
  *
  * A restore first backs up the present state, so that an operator can undo it. A write between that backup and the
  * restore would be acknowledged, and then be in neither. So the restoring Worker sends a `HoldStep` before the backup,
- * which pauses the object's writes and schedules. The pause is stored as a "mark", a named number in a replicated
- * table, whose value is the time of its end.
+ * which pauses the object's writes and schedules. The pause is stored as a mark, whose value is the time of its end.
  */
 
 import type { Sql } from "../../sql/sql.ts";

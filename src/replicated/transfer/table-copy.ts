@@ -1,10 +1,10 @@
 /**
  * Copies the tables of a plain object while it serves, range by range, and then again what has changed.
  *
- * An ordinary ("plain") Durable Object can have more data than it could send while its callers wait. So a move copies
- * the tables while writes go on, and remembers a digest for each range of keys that it has sent. Each further `update`
- * reads all ranges again, and sends only those whose digest has changed. `copyTables` repeats that until few are left,
- * and makes the last pass while calls wait.
+ * A plain object can have more data than it could send while its callers wait. So a move copies the tables while writes
+ * go on, and remembers a digest for each range of keys that it has sent. Each further `update` reads all ranges again,
+ * and sends only those whose digest has changed. `copyTables` repeats that until few are left, and makes the last pass
+ * while calls wait.
  */
 
 import { pause } from "../../support/time.ts";

@@ -1,10 +1,9 @@
 /**
  * Reads the rows of a replicated object for an export, some megabytes at a time.
  *
- * A node answers these reads for `$admin.export()`, and for a move back to an ordinary ("plain") Durable Object. It
- * keeps no state between them. The caller names ranges of keys, each with the digest of the rows that it already has.
- * The node returns a page of rows for each range that has changed, and lists the ranges that did not fit into the
- * answer.
+ * The node keeps no state between these reads. The caller names ranges of keys, each with the digest of the rows that
+ * it already has. The node returns a page of rows for each range that has changed, and lists the ranges that did not
+ * fit into the answer.
  */
 
 import { hasTable, machineTables, parentsFirst } from "../../sql/definitions.ts";

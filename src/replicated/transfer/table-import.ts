@@ -1,10 +1,10 @@
 /**
  * Takes rows of another object's tables into a replicated one, a range of keys at a time.
  *
- * This is the receiving side of a move from an ordinary ("plain") Durable Object, and of a restore from an export.
- * Either is a "copy", and has a number that rises with the time. The sender cuts each table into "pages", and sends
- * them as commands. The leader passes each such "step" to `importPages`, which replaces all rows in the page's range of
- * keys. So a page can be sent again when its rows have changed at the source.
+ * This is the receiving side of a move from a plain object, and of a restore from an export. Either is a "copy", and
+ * has a number that rises with the time. The sender cuts each table into pages, and sends them as commands. The leader
+ * passes each such "step" to `importPages`, which replaces all rows in the page's range of keys. So a page can be sent
+ * again when its rows have changed at the source.
  *
  * An attempt can be given up while its pages are still on their way, and the object can lose earlier steps in a
  * recovery. So each step is first checked against the latest copy and the count of its steps.
@@ -395,7 +395,6 @@ function insert(capture: RowCapture, table: WatchedTable, inserts: readonly Chan
   return changes;
 }
 
-/** Stores a part of a large page. */
 function keepPart(sql: Sql, { position, bytes }: PagePart): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
   sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);

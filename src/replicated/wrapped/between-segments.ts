@@ -1,9 +1,9 @@
 /**
  * Runs the library's work for a wrapped class when no code of the class runs and no transaction is open.
  *
- * A wrapped class is one from `replicate()`, and the code between two of its waits is a "segment". Each segment runs in
- * a transaction that is undone afterwards. If the library proposed a command or started the next segment from within
- * one, its own writes would be undone too. So `Life` queues such work here, and it runs in a later event.
+ * Each segment runs in a transaction that is undone afterwards. If the library proposed a command or started the next
+ * segment from within one, its own writes would be undone too. So `Life` queues such work here, and it runs in a later
+ * event.
  */
 
 export class BetweenSegments {

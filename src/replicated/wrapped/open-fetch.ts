@@ -1,10 +1,10 @@
 /**
  * Connects a running `fetch` of a wrapped class with the request by which its caller collects the response.
  *
- * A wrapped class is one from `replicate()`. Its `fetch` gets a request that was rebuilt from a command, so nothing
- * would abort `request.signal` when the client leaves. But if the response is late or streamed, the caller has a
- * second, real request open at this node to collect it (`OpenCalls`). So `WaitingCode` creates an `OpenFetch` for each
- * call, which aborts the class's signal when that request ends early.
+ * The class's `fetch` gets a request that was rebuilt from a command, so nothing would abort `request.signal` when the
+ * client leaves. But if the response is late or streamed, the caller has a second, real request open at this node to
+ * collect it (`OpenCalls`). So each call has an `OpenFetch`, which aborts the class's signal when that request ends
+ * early.
  */
 
 import { type BodySource, compressibleStream, sourceOf, untilEnd } from "../codec/body.ts";

@@ -1,11 +1,10 @@
 /**
  * Lets a wrapped class that may wait use its storage at any time.
  *
- * A wrapped class is one from `replicate()`. Its storage works only within a "segment", a transaction that records the
- * writes of the code between two waits. The library usually opens that before the code resumes. But code can also
- * resume "unseen", as after `await reader.read()`. So this file wraps each method of the storage, and gives such a use
- * a transaction of its own (`LazySegment`). That is slow in a long loop, so writes without a result are then queued,
- * and lists are read ahead.
+ * The storage works only within the transaction of a segment, which records the writes. The library usually opens that
+ * before the code resumes. But code can also resume "unseen", as after `await reader.read()`. So this file wraps each
+ * method of the storage, and gives such a use a transaction of its own (`LazySegment`). That is slow in a long loop, so
+ * writes without a result are then queued, and lists are read ahead.
  */
 
 import type { SqlValue } from "../../sql/sql.ts";

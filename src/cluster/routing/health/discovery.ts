@@ -1,9 +1,8 @@
 /**
  * Asks the nodes of a group once for their leader.
  *
- * `LeaderSearch` runs such a discovery when the isolate knows no leader, or the known one has failed. It calls all
- * nodes for their status, and ends as soon as the responses settle the question, so that a hanging node delays nothing.
- * Without a leader, the result says why, and which nodes could start an election.
+ * A discovery ends as soon as the responses settle the question, so that a hanging node delays nothing. Without a
+ * leader, the result says why, and which nodes could start an election.
  *
  * The suspect is the node that has just failed this request as leader. A quiescent follower gets no heartbeats, so it
  * would not notice that its leader has failed. The leader that it names is therefore only hearsay, until that node
@@ -76,8 +75,8 @@ export function askForLeader(
       if (isLaterFormat(fault) && isVoter(member)) rolledBack += 1;
       if (isStartFailure(fault) && isVoter(member)) startFailures.push(fault);
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
-      // If an operator has chosen a node as leader, the discovery waits for that node, unless it was already in doubt
-      // (a call to it had failed or was overdue). So a chosen node that hangs delays only one discovery.
+      // If an operator has chosen a node as leader, the discovery waits for that node, unless it was already in doubt.
+      // So a chosen node that hangs delays only one discovery.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       // The leader of the latest generation and term counts. A node that was away names a former leader, and no other

@@ -1,9 +1,8 @@
 /**
  * Finds the nodes of a group that may have changed its members.
  *
- * The nodes that an isolate knows may all have been replaced. Each status names the members that its node knows, and a
- * record of members is an object that lists the nodes which have joined. `walkMembers` starts from some known nodes,
- * the seeds, and follows those names.
+ * The nodes that an isolate knows may all have been replaced. But statuses and records of members name further nodes.
+ * `walkMembers` starts from some known nodes, the seeds, and follows those names.
  */
 
 import type { MemberSpecification } from "../../../protocol/calls.ts";

@@ -1,10 +1,8 @@
 /**
  * Rates a node by the calls that an isolate has made to it, in functions without a clock or I/O.
  *
- * `GroupView` keeps one `NodeHealth` for each node, and records each call in it. Routing then reads the verdict. A node
- * is doubted if a call has failed or it is silent, and gets no attempts as leader. It is stranded if it responds, but
- * has waited in vain for a leader that is healthy. It is slow if its statuses take too long. Reads prefer healthy nodes
- * to all of these.
+ * A doubted node gets no attempts as leader. A node is stranded if it responds, but has waited in vain for a leader
+ * that is healthy. It is slow if its statuses take too long. Reads prefer healthy nodes to all of these.
  */
 
 /**

@@ -2,9 +2,7 @@
  * Limits the calls of an isolate that can be in the queue of one node.
  *
  * When a node is slow or hangs, callers time out and retry, and each retry adds to the queue. The three classes here
- * make them wait in the Worker instead. `CallWindow` bounds the unanswered calls to a node. `FirstCalls` lets only a
- * few calls go to a leader that has not responded lately. `RetrySlots` gives each request that had to wait its own
- * retry slot.
+ * make them wait in the Worker instead.
  */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";

@@ -4,8 +4,8 @@
  *
  * The platform queues a seventh call until one of the six has ended, and does not report that. To routing, a queued
  * call looks like a call to a silent node. A request to the HTTP API has its six calls to itself. A Worker that uses a
- * binding, or a Durable Object, may have them all taken by other work. Routing asks `callerOf` which case it is in.
- * `BlockedCallers` and `Backlog` keep it from blaming a node for the caller's own queue.
+ * binding, or a Durable Object, may have them all taken by other work. `BlockedCallers` and `Backlog` keep routing from
+ * blaming a node for the caller's own queue.
  */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";

@@ -1,10 +1,9 @@
 /**
  * The format of a call from the Worker to one node, and of its result.
  *
- * A `NodeCall` describes one attempt at one node, and `node-fetch.ts` sends it as an HTTP request to the node's object.
- * Most of its optional fields become headers, and are explained at `internalHeader`. A call does not throw. Its
- * `CallResult` is the node's answer or refusal, or says that the node was unreachable or that the platform was
- * overloaded. The functions here derive that from a response or from the error of a stub.
+ * A `NodeCall` describes one attempt at one node. Most of its optional fields become headers, and are explained at
+ * `internalHeader`. A call does not throw. Its `CallResult` is the node's answer or refusal, or says that the node was
+ * unreachable or that the platform was overloaded.
  */
 
 import type { Position } from "../../base/position.ts";
@@ -97,17 +96,14 @@ export type CallResult =
 
 export type Unserved = Exclude<CallResult, { readonly kind: "answer" }>;
 
-/** A stream that a node has opened. */
 export interface Opened<Stream> {
   readonly kind: "open";
   readonly opened: Stream;
   readonly position: Position;
 }
 
-/** The outcome of opening a stream at a node. */
 export type Opening<Stream> = Opened<Stream> | Unserved;
 
-/** The maximum size of one message. */
 export const maxMessageBytes = 64 * 1024 * 1024;
 
 export interface NodeCall {
@@ -249,7 +245,6 @@ export function isMember(result: CallResult): boolean {
   return statusIn(result)?.standing === "member";
 }
 
-/** Interprets an error that a stub has thrown. */
 export function readError(error: unknown): Exclude<CallResult, { kind: "answer" | "refusal" }> {
   if (!(error instanceof Error)) return { kind: "unreachable", reason: "unreachable" };
   if (error.name === "TimeoutError") return { kind: "unreachable", reason: "timeout" };

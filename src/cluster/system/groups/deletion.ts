@@ -1,13 +1,12 @@
 /**
  * Deletes a group: first in the directory, then at each node that may have its data.
  *
- * `DELETE /v1/groups/:group` calls `deleteGroup`. Nodes can be down and the Worker can end at any moment, so the
- * decision is first written to the directory, which is the list of groups in the system group. That entry names the
- * nodes that still have to be erased. A repeated request, or the cron trigger, continues with them.
+ * Nodes can be down and the Worker can end at any moment, so the decision is first written to the directory. The
+ * group's entry names the nodes that still have to be erased. A repeated request, or the cron trigger, continues with
+ * them.
  *
  * A name can be used again. The later group is the successor of the deleted one, and has a higher epoch. A repeated
- * request must never delete a successor by accident. The record of members is an object beside the nodes. It lists the
- * nodes that have joined the group, so that the deletion also finds former members.
+ * request must never delete a successor by accident. The record of members lets the deletion also find former members.
  *
  * Until the deletion reaches a node, also a removed or lost one, it can serve stale reads of the old data. These can
  * reach `API_TOKEN`, patterns, JWT rules and bindings, but never the etcd users of a re-created group or tokens that

@@ -1,10 +1,8 @@
 /**
  * The directory of groups, in the system group: which names are in use, and which groups were deleted.
  *
- * The platform can't list Durable Objects, so this is the only list of a deployment's groups. Backups, health checks
- * and the routes for groups read it. Each name has up to three keys below `groups/`, one in each of the folders
- * `present`, `deleted` and `unfinished`. The epoch is a number that tells a group from the deleted groups that had the
- * same name.
+ * The platform can't list Durable Objects, so this is the only list of a deployment's groups. Each name has up to three
+ * keys below `groups/`, one in each of the folders `present`, `deleted` and `unfinished`.
  *
  * An entry changes only from the state that was read, so two calls never undo each other. A name never leaves the
  * directory, so a stale read at one node can prove that a group was created. Only the absence of a name needs a

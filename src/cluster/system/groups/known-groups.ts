@@ -2,8 +2,8 @@
  * Refuses groups that the directory does not have, unless they are created by use.
  *
  * The first call to a Durable Object creates it, so a mistyped name would create a group. A deployment can forbid that.
- * The Worker then looks each new name up in the directory, the list of groups in the system group, before it calls
- * a node. The isolate remembers the names that it has found.
+ * The Worker then looks each new name up in the directory before it calls a node. The isolate remembers the names that
+ * it has found.
  */
 
 import { parsePartition, type Partition, partitionMark, partitionName } from "../../../client/base/partition-name.ts";
@@ -26,7 +26,6 @@ const partitionsPerLookup = 64;
 
 const encoder = new TextEncoder();
 
-/** The key of a group's entry in the system group. */
 export function directoryKey(folder: "present" | "deleted" | "unfinished", group: string): Uint8Array {
   return encoder.encode(`groups/${folder}/${group}`);
 }

@@ -1,9 +1,8 @@
 /**
  * Authorizes tokens by their records.
  *
- * The HTTP API and etcd's API pass a token's id and secret, and get its `Access`. The record comes from the system
- * group, and is cached for a few seconds. The result can renew itself, so a long request notices that its token was
- * revoked.
+ * A record comes from the system group, and is cached for a few seconds. The resulting `Access` can renew itself, so a
+ * long request notices that its token was revoked.
  */
 
 import type { Access } from "../../access/access.ts";

@@ -1,12 +1,10 @@
 /**
  * Stores the records of tokens in the system group.
  *
- * Each token is one key below `tokens/`, with its rights and the digests of its secrets as JSON. The routes for tokens
- * change the records, and `TokenDirectory` reads them to authorize requests.
+ * Each token is one key below `tokens/`, with its rights and the digests of its secrets as JSON.
  *
  * A group's name can be used again after its deletion, and an old token must not open the new group. So a deletion
- * removes the name from the tokens. A token also stores the epoch of each such group, which is the number that tells it
- * from the deleted groups of that name.
+ * removes the name from the tokens. A token also stores the epoch of each such group.
  */
 
 import { isIdentifier } from "../../../env.ts";
@@ -74,7 +72,6 @@ export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
   return isKnown ? (record as unknown as TokenRecord) : undefined;
 }
 
-/** The rights of the holder of a token. */
 export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
   const keys = prefixes.map((prefix) => encoder.encode(prefix));
@@ -118,7 +115,6 @@ export class TokenStore {
     this.store = new StoreClient(cluster, target);
   }
 
-  /** Undefined for an unknown id. */
   async find(id: string): Promise<Found | undefined> {
     const query = { kind: "getMany", keys: [keyOf(id)], withValues: true } as const;
     const { items, position } = await this.store.query("many", query);

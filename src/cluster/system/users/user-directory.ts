@@ -1,10 +1,4 @@
-/**
- * Authorizes the users of etcd's API by the records of their groups.
- *
- * All users and roles of a group are one record in the system group, which the isolate caches for a few seconds.
- * `authenticate` checks a password and returns a token. `authorize` checks that token for each later call, and converts
- * the user's roles to an `Access`.
- */
+/** Authorizes the users of etcd's API by the records of their groups. */
 
 import type { Access } from "../../access/access.ts";
 import { ApiError } from "../../base/errors.ts";
@@ -26,7 +20,6 @@ const refusalAgeMs = 1000;
 /** The most memory for the cached rights of recent callers. An open request counts the rights that it uses itself. */
 const maxRightsBytes = 4 * 1024 * 1024;
 
-/** The users and roles of a group, with its epoch: the number that tells it from deleted groups of the same name. */
 type FoundUsers = GroupUsers & { readonly epoch: number };
 
 export class UserDirectory extends RecordCache<FoundUsers> {

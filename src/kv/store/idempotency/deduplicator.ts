@@ -1,9 +1,9 @@
 /**
  * Detects repeated commands by their idempotency keys.
  *
- * `KeyValueMachine` calls `findAnswer` before it executes a command, and `insert` afterwards. A command with a known
- * key gets the stored result instead. If it belongs to a client's session, its key is stored with that session. Other
- * keys are in the table of the group, a ring in which each new key replaces the oldest.
+ * A command with a known key gets the stored result, and is not executed. If a command belongs to a client's session,
+ * its key is stored with that session. Other keys are in the table of the group, a ring in which each new key replaces
+ * the oldest.
  *
  * A line is one command of a sequence that a client may repeat as a whole, such as a batch. A line must never run after
  * the later lines of its sequence, so the store remembers it even if it had no effect.
@@ -141,7 +141,6 @@ export class Deduplicator {
     this.tableBy(rules).insertKeys(lines.map(ofGroup), timeMs);
   }
 
-  /** Stores a command with its result. */
   insert(
     idempotency: Idempotency,
     { index, timeMs }: CommandContext,
@@ -167,7 +166,6 @@ export class Deduplicator {
     this.runs.write();
   }
 
-  /** See `IdempotencyTable.trimmableBytes`. */
   trimmableBytes(nowMs: number): number {
     return this.table.trimmableBytes(nowMs);
   }

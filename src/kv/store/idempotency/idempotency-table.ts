@@ -2,9 +2,8 @@
  * Stores the idempotency keys of commands outside sessions, with their results.
  *
  * The table `kv_remembered` is a ring of numbered slots. Each row has a key, a fingerprint of its request, and its
- * result. `Deduplicator` looks keys up and inserts them. When the results take too many bytes, the oldest are emptied
- * while their keys stay, so a late repetition still takes no effect. Successive numbered keys of one client can share a
- * row, which is called a run (`KeyRuns`).
+ * result. When the results take too many bytes, the oldest are emptied while their keys stay, so a late repetition
+ * still takes no effect. Successive numbered keys of one client can share a row, which is called a run (`KeyRuns`).
  */
 
 import { AppendedRows } from "../../../sql/insert-rows.ts";

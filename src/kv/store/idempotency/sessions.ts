@@ -3,8 +3,8 @@
  *
  * The idempotency keys of ordinary commands share one ring, in which busy clients displace the results of others. A
  * client can instead open a session with a time to live, and name it in its commands. The session keeps the keys and
- * results of its own latest commands, and ends when it has not been used for that time. `Deduplicator` looks them up.
- * The sequence of a command is a number that orders it within its session.
+ * results of its own latest commands, and ends when it has not been used for that time. The sequence of a command is a
+ * number that orders it within its session.
  */
 
 import { AppendedRows } from "../../../sql/insert-rows.ts";
@@ -174,7 +174,6 @@ export class Sessions {
     if (stored.commands >= commands + deletedAtOnce || stored.bytes > bytes) this.deleteOldest(id, keep);
   }
 
-  /** Writes the inserted commands. */
   write(): void {
     this.sql.write();
   }

@@ -2,11 +2,9 @@
  * Stores leases and their keys.
  *
  * There are two kinds. A client grants a lease as in etcd, and attaches any number of keys to it. A put with a TTL
- * instead creates a single-key lease, which ends with its key. Commands change leases through this class, and the
- * leader asks it when the next one expires.
+ * instead creates a single-key lease, which ends with its key.
  *
- * A pending deletion is a large deletion that has taken effect, but whose rows later commands still have to write
- * (`PendingDeletions`). The tables here can have rows of keys that it has deleted, so most reads check the index too.
+ * The tables here can have rows of keys that a pending deletion has deleted, so most reads check the index too.
  */
 
 import { RowHash } from "../../../sql/row-hash.ts";
@@ -114,7 +112,6 @@ export class Leases {
     }
   }
 
-  /** Adds a granted lease, or one of a single key. */
   add(lease: Lease): void {
     const { id, ttlMs, expiresAtMs, ownKey } = lease;
     const key = ownKey === null ? null : bytesFromLatin1(ownKey);

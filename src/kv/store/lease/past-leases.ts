@@ -1,9 +1,8 @@
 /**
  * Stores the lease of each row of the history that a later row has replaced.
  *
- * A backup or a copy of a past revision must give each key the TTL that it had then. The query `pastLeases` reads that
- * from here. The terms of a lease are its TTL and its end. A position is the number of a row in the history, and a
- * pending deletion is a large one whose rows are still being written (`PendingDeletions`).
+ * A backup or a copy of a past revision must give each key the TTL that it had then. The terms of a lease are its TTL
+ * and its end.
  */
 
 import type { Sql, SqlRow } from "../../../sql/sql.ts";

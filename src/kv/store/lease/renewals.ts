@@ -3,7 +3,7 @@
  *
  * A group must not become quiescent while a client has to renew a lease soon, because an outage would then count as
  * time that has passed, and could end the lease. The TTL of a plain key is not renewed, so it need not keep the group
- * active. The leader asks through `StateMachine.needsRenewalBy`.
+ * active.
  */
 
 import { isWaiterKey } from "../../waiter-id.ts";

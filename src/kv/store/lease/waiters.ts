@@ -1,8 +1,7 @@
 /**
  * Finds the waiter that a `WaiterCommand` names, and the plain command that carries out its action.
  *
- * A waiter is a caller's key in the queue of a lock, an election or a permit. The queue is ordered by the revisions at
- * which its keys were created.
+ * A queue is ordered by the revisions at which its keys were created.
  */
 
 import type { CommandBody, LeaseId, WaiterCommand } from "../../model.ts";

@@ -2,8 +2,8 @@
  * Stores the author of each row of the history.
  *
  * The author is the name of the caller that made a change, which the API shows as `updated_by`. The history has no
- * column for it. The table `kv_authors` only records the positions, or row numbers, at which the author changes. The
- * rows from one such position to the next are a run.
+ * column for it. The table `kv_authors` only records the positions at which the author changes. The rows from one such
+ * position to the next are a run.
  */
 
 import type { Sql } from "../../../sql/sql.ts";
@@ -22,9 +22,8 @@ function authorAt(position: string): string {
 }
 
 /**
- * Given the positions of deleted rows, finds their runs that have no row left, each with the start of the next run. A
- * large deletion reserves positions at once and writes its rows later (`PendingDeletions`), so the statement skips a
- * run that may still get such rows.
+ * Given the positions of deleted rows, finds their runs that have no row left, each with the start of the next run. The
+ * statement skips a run that may still get rows of a pending deletion.
  */
 const emptyRuns = `WITH touched AS (
     SELECT DISTINCT (SELECT a.position FROM kv_authors AS a WHERE a.position <= e.value
@@ -45,8 +44,8 @@ type Run = {
 };
 
 /**
- * An author writes a run: all rows from its first position to the next run. Only a change of the author needs a row, so
- * a store without named authors has none, and a single writer costs nothing.
+ * Only a change of the author needs a row, so a store without named authors has none, and a single writer costs
+ * nothing.
  */
 export class Authors {
   /** Converts the cluster time of a row to a date. Only queries may use it. */

@@ -1,13 +1,10 @@
 /**
  * Compacts the history, on request or automatically.
  *
- * The history has a row for each put and delete, numbered by its position. As in etcd, a compaction gives up the
- * revisions before a given one, so that replaced values can be deleted. `HistoryCompaction` executes the command, and
- * later timer commands continue it in small steps. `AutoCompaction` tells the leader when the retention calls for such
- * a command.
+ * As in etcd, a compaction gives up the revisions before a given one, so that replaced values can be deleted.
  *
- * The retention is the group's own setting, or else `RAFT_HISTORY`. The command carries its revision, so the followers'
- * retention has no effect.
+ * The retention is the group's own setting, or else `RAFT_HISTORY`. A compaction's command carries its revision, so the
+ * followers' retention has no effect.
  */
 
 import type { StoreRefusal } from "../../model.ts";
@@ -35,8 +32,7 @@ const formerStepLimits: StepLimits = { rows: 1024, bytes: Number.POSITIVE_INFINI
  * The index keeps its latest changes only in memory, and a node that restarts rebuilds them from the rows of the
  * history. So before a step deletes rows, it writes the changes up to there to the index's table, `kv_keys`.
  *
- * A large deletion reserves positions for its rows, and later commands write them (`PendingDeletions`). The compaction
- * can't check rows that are still missing, so it waits at the first such position.
+ * The compaction can't check rows that a pending deletion has not written yet, so it waits at the first of them.
  */
 export class HistoryCompaction {
   private readonly parts: StoreParts;
@@ -47,7 +43,6 @@ export class HistoryCompaction {
    */
   private lastCompacted: number;
 
-  /** @param beforeDelete is called before rows are deleted */
   constructor(parts: StoreParts, beforeDelete: () => void) {
     this.parts = parts;
     this.beforeDelete = beforeDelete;
@@ -155,7 +150,6 @@ export class HistoryCompaction {
     return end < 0 ? changes : changes.slice(0, end + 1);
   }
 
-  /** The position of the last row before the compacted revision. */
   private lastPosition(): number {
     const { meta, history } = this.parts;
     return history.firstPosition(meta.compactRevision, meta) - 1;

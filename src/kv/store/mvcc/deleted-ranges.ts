@@ -1,9 +1,8 @@
 /**
  * Finds the newest of any number of overlapping deletions that covers a key.
  *
- * A large deletion takes effect at once, but its keys keep their rows until later commands have written the deletion
- * (`PendingDeletions`). Meanwhile a key counts as deleted if it is in the range, and its newest row in the history has
- * a lower position than the deletion.
+ * While a deletion is pending, a key counts as deleted if it is in the range, and its newest row in the history has a
+ * lower position than the deletion.
  */
 
 import type { KeyRange, KeyText } from "../../key-text.ts";
@@ -44,7 +43,6 @@ export class DeletedRanges {
     });
   }
 
-  /** Removes the deletions up to a position. */
   removeUpTo(position: number): void {
     this.ranges = this.ranges.filter((range) => range.position > position);
   }

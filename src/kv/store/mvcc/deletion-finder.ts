@@ -1,9 +1,7 @@
 /**
  * Finds the first pending deletion that matches a key, without a pass over all of them for each key of a scan.
  *
- * A pending deletion is a large deletion of a range, or of a lease's keys, whose rows later commands still have to
- * write (`PendingDeletions`). It has deleted a matching key if the key's newest row in the history is before its
- * `firstPosition`.
+ * A deletion has deleted a matching key if the key's newest row in the history is before its `firstPosition`.
  */
 
 import type { LeaseId } from "../../model.ts";

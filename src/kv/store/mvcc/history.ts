@@ -5,8 +5,6 @@
  * that rises with each row, and one revision can have many rows. A row points to the previous row of its key, and with
  * `jump` to a much earlier one (see `jumpTarget`). A read of a past revision starts at the key's newest row, which the
  * index knows, and follows these pointers back. Watches read the rows in the order of their positions.
- *
- * A large deletion reserves the positions of its rows at once, and later commands write them. Until then it is pending.
  */
 
 import type { AppendedRows } from "../../../sql/insert-rows.ts";
@@ -40,7 +38,6 @@ export type ContentRow = {
   value?: ArrayBuffer;
 };
 
-/** The position, revision and time of a row. */
 export interface PositionRow extends SqlRow {
   position: number;
   revision: number;
@@ -182,7 +179,6 @@ export class History {
     };
   }
 
-  /** The content of one row. */
   content(position: number): Content {
     const [row] = this.contents([position], true);
     if (row?.value === undefined) throw new Error("the row of a key is missing from the history");

@@ -2,8 +2,7 @@
  * Reads items, whose states are in the index and whose contents are in the history.
  *
  * The state of a key has its revisions, its lease and the size of its value, and points to a row of the history. That
- * row has the content: the value, the content type and the metadata. Reads first select states, and then call these
- * functions to get the items that a client receives.
+ * row has the content: the value, the content type and the metadata.
  */
 
 import type { Item } from "../../model.ts";
@@ -41,10 +40,8 @@ export function readItems(
   return finish(itemSteps({ history, pace: unpaced() }, states, withValues, budget));
 }
 
-/** What `itemSteps` reads items from. */
 export interface ItemSource {
   readonly history: History;
-  /** Counts the work of the read, and decides when the read pauses. */
   readonly pace: Pace;
   /** If present, each item gets an `update`: the time and the author of its last change. */
   readonly authors?: Pick<Authors, "updatesAt">;

@@ -1,9 +1,8 @@
 /**
  * Keeps the rows of the index in two tables: one for the keys that exist, and one for the deleted ones.
  *
- * The index maps each key to its newest row in the history, which is identified by its position. `KeyIndex` keeps
- * recent changes in memory, and calls this class to merge them into the tables, and to look up other keys. Stores from
- * before `liveRules` have their deleted keys in `kv_keys` too. The conversion moves those to `kv_deleted`, in steps.
+ * Stores from before `liveRules` have their deleted keys in `kv_keys` too. The conversion moves those to `kv_deleted`,
+ * in steps.
  */
 
 import type { AppendedRows } from "../../../sql/insert-rows.ts";

@@ -2,12 +2,8 @@
  * Stores the large deletions whose rows are not all written yet, and finds the keys that they delete.
  *
  * A deletion needs a row in the history for each key, and to write a million rows in one command would stop the node.
- * So a large deletion only stores its range or lease, and reserves a position, which is a row number, for each key. It
- * is then pending: its keys count as deleted at once, and later timer commands write the rows in steps
- * (`LargeDeletions`).
- *
- * Meanwhile this class tells the index which keys are deleted, and gives readers of the history the rows that are not
- * written yet. It finds those in blocks of a few hundred keys.
+ * So a large deletion only stores its range or lease, and reserves a position for each key. It is then pending: its
+ * keys count as deleted at once, and later timer commands write the rows in steps (`LargeDeletions`).
  *
  * The number of pending deletions is bounded, because they could otherwise begin faster than their rows are written. In
  * a full store the leader puts `reclaim` commands between the steps, so each step frees what the previous one has

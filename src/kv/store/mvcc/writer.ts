@@ -1,9 +1,8 @@
 /**
  * Writes puts and deletes to the history, the index, the leases and the counters.
  *
- * A command is planned and checked first, so nothing here refuses a write. `StoreWriter` appends one row to the history
- * for each put or delete, at the next position, and updates everything that follows from it. A deletion of more keys
- * than one command may write goes to `LargeDeletions` instead. It stays pending while later commands write its rows.
+ * A command is planned and checked first, so nothing here refuses a write. A deletion of more keys than one command may
+ * write goes to `LargeDeletions` instead.
  */
 
 import { utf8Bytes } from "../../../bytes/records.ts";
@@ -21,7 +20,6 @@ import type { PastLeases } from "../lease/past-leases.ts";
 import type { Meta } from "../schema.ts";
 import type { Usages } from "../space/usage.ts";
 
-/** The lease of a key after a put. */
 export interface PutLease {
   readonly id: LeaseId;
   /** Above 0 if the put creates a lease for this key alone. */

@@ -1,10 +1,4 @@
-/**
- * Finds the revisions of a key.
- *
- * This serves the query `history`. Each row of the history points to the previous row of its key, so a page starts at
- * the key's newest row and follows these pointers back. If a large deletion has deleted the key and has not written its
- * row yet, that entry is built from the pending deletion.
- */
+/** Finds the revisions of a key. */
 
 import type { Sql } from "../../../sql/sql.ts";
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
@@ -47,7 +41,7 @@ export class KeyHistory {
 
   /**
    * Reads one page of a key's revisions, the newest first. The page is limited so that all its values fit into an
-   * answer. The generator yields wherever the node may pause the read.
+   * answer.
    */
   *page({ key, before, limit, withValues }: HistoryQuery, reading: Reading, budget: AnswerBudget): Steps<HistoryPage> {
     const newest = this.parts.index.newest(latin1FromBytes(key));

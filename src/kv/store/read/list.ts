@@ -26,8 +26,7 @@ export interface ListPage {
 
 /**
  * Finds the keys and common prefixes of one page, without reading the values. The page is limited so that all its
- * values fit into an answer. The generator yields when `source.pace` has counted enough work for one step, so that the
- * node can handle other events.
+ * values fit into an answer.
  */
 export function* pageSteps(source: Source, query: ListQuery): Steps<ListPage> {
   const limit = Math.min(query.limit, maxPageItems);

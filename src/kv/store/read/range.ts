@@ -1,9 +1,8 @@
 /**
  * Evaluates ranges as etcd does: count, filter, sort, limit.
  *
- * Queries and transactions both use it. It first selects the states of the wanted keys, which have no values, and then
- * reads their items. A sort by value has to read the items before it can select. `rangeSteps` chooses the method for
- * each kind of range.
+ * An evaluation first selects the states of the wanted keys, which have no values, and then reads their items. A sort
+ * by value has to read the items before it can select.
  *
  * The functions named `…Steps` are generators. A query pauses at their yields, so that the node can do other work, and
  * a command runs them to the end at once. If the result would exceed its `AnswerBudget`, they mark the budget as
@@ -38,10 +37,7 @@ interface Selection {
   readonly matching: number;
 }
 
-/**
- * What a range is read from: `view` has the states of the keys, and `history` their values. `pace` counts the work, and
- * decides when a query pauses.
- */
+/** What a range is read from: `view` has the states of the keys, and `history` their values. */
 export interface Source {
   readonly history: History;
   readonly view: KeyView;

@@ -1,9 +1,8 @@
 /**
  * Chooses the data that a nearly full store deletes next.
  *
- * When a node's storage gets short, the leader asks `SpareData` for a command that frees space, and proposes it. Keys
- * are never deleted. The store gives up old revisions first, and then what it remembers of commands: idempotency keys,
- * the results in sessions, and idle sessions.
+ * Keys are never deleted. The store gives up old revisions first, and then what it remembers of commands: idempotency
+ * keys, the results in sessions, and idle sessions.
  */
 
 import type { LeaderView } from "../../../node/contract/capacity.ts";

@@ -2,8 +2,7 @@
  * Estimates what a command adds to the storage, for a leader that has to decide whether it fits.
  *
  * A committed command can't be refused for lack of space, because every node must apply it. So the leader checks before
- * it proposes one. `maxBytes` is a cheap upper bound, `nextBytes` plans the command on the present state, and `grows`
- * decides whether a full store refuses it.
+ * it proposes one.
  *
  * The leader asks `grows` from 90% of the storage on. From 95% the store is nearly full, and from 97% it is in its
  * reserve, which is for commands that leave nothing behind. A client must always be able to delete keys. But even a

@@ -41,7 +41,6 @@ export function refuseAnother(unit: keyof typeof ofStore, used: number, { maxKey
   return used < limit ? null : { reason: "quota_exceeded", unit, used, limit };
 }
 
-/** The usage of all keys that begin with one of the prefixes. */
 export function usageOf(usages: Usages, prefixes: readonly Uint8Array[]): Usage {
   return outermost(prefixes.map(latin1FromBytes)).reduce((all, prefix) => sum(all, usages.ofQuota(prefix)), noUsage);
 }

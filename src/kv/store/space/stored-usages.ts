@@ -1,9 +1,4 @@
-/**
- * Stores the usages of large prefixes, so that a node that starts need not count their keys.
- *
- * The usage of a prefix is the number and the size of its keys, which a quota limits. `Usages` keeps it up to date in
- * memory, and saves it here from time to time.
- */
+/** Stores the usages of large prefixes, so that a node that starts need not count their keys. */
 
 import type { Sql } from "../../../sql/sql.ts";
 import { type KeyText, latin1FromBytes } from "../../key-text.ts";

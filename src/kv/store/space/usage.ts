@@ -3,7 +3,7 @@
  *
  * A quota limits the keys and bytes below a token's prefixes, which is their usage. Every write with a quota needs that
  * number, and to count the keys each time would be too slow. So `Usages` caches it for each prefix, and the writer
- * reports each change of a key. Transactions also use the cache to count the keys of a prefix.
+ * reports each change of a key.
  */
 
 import type { Sql } from "../../../sql/sql.ts";
@@ -105,7 +105,6 @@ export class Usages {
     return usage;
   }
 
-  /** The usage of all keys that begin with `prefix`. */
   ofPrefix(prefix: KeyText): Usage {
     this.read();
     const usage = this.known.get(prefix) ?? this.ofRange(rangeOf(prefix));
@@ -228,7 +227,6 @@ function rangeOf(prefix: KeyText): KeyRange {
   return { from: prefix, to: prefixEnd(prefix) };
 }
 
-/** The usage of a key after a put. */
 export function usageOfPut(key: KeyText, content: Content): Usage {
   return { keys: 1, bytes: key.length + valueBytesOf(content) + detailBytesOf(content) };
 }

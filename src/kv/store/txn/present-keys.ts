@@ -1,11 +1,10 @@
 /**
  * Selects and compares present keys in SQL, for commands, which read a whole range in one turn.
  *
- * A query can read a long range key by key and pause in between. A command can't pause, so transactions and the ranks
- * of waiters let SQLite do the work. The table `kv_keys` alone is not enough, because the latest changes are only in
- * memory. So each method goes through the parts that `KeyIndex.presentParts` yields. It runs its statement without the
- * outdated rows (`replaced`), and adds the states from memory (`recent`). `existing` is the SQL condition for keys that
- * are not deleted.
+ * A query can read a long range key by key and pause in between. A command can't pause, so it lets SQLite do the work.
+ * The table `kv_keys` alone is not enough, because the latest changes are only in memory. So each method goes through
+ * the parts that `KeyIndex.presentParts` yields. It runs its statement without the outdated rows (`replaced`), and adds
+ * the states from memory (`recent`). `existing` is the SQL condition for keys that are not deleted.
  */
 
 import type { Sql } from "../../../sql/sql.ts";
@@ -35,7 +34,6 @@ export interface Condition {
   readonly isMet: (state: KeyState) => boolean;
 }
 
-/** How the sizes of rows are measured. */
 interface RowSizes {
   readonly withValues: boolean;
   /** Whether the content type and the metadata are measured in bytes. If false, their characters are counted. */

@@ -2,8 +2,8 @@
  * Validates a transaction: its shape, and the operations of the branch that its compares select.
  *
  * As in etcd, the compares are evaluated first, including those of nested transactions. The operations that they select
- * are the path. `planTxn` calls `refuseTxn` for the shape, then `choosePath`, and then `refusePath`, which looks for an
- * operation that would fail, such as a put with an unknown lease. So a refused transaction has written nothing.
+ * are the path. `refusePath` looks there for an operation that would fail, such as a put with an unknown lease. So a
+ * refused transaction has written nothing.
  */
 
 import { compareBytes } from "../../../bytes/compare.ts";

@@ -4,7 +4,7 @@
  * A refused transaction must have no effect, but it can fail at its last operation, for example because its result is
  * too large. So `planTxn` validates it and computes its result and its writes, the effects, without changing the store.
  * Later operations see the earlier ones through a `DraftView`. `performTxn` then writes the effects, and is never
- * refused. The leader also uses plans to predict results and to estimate growth.
+ * refused.
  */
 
 import {
@@ -70,7 +70,6 @@ export interface TxnPlan {
   readonly leaseSequence: number;
 }
 
-/** Returns the result and writes of a transaction, or a refusal. */
 export function planTxn(
   parts: StoreParts,
   txn: TxnOperation,
@@ -78,15 +77,14 @@ export function planTxn(
   maxAnswerBytes: number,
   { rules, origin }: Pick<CommandContext, "rules" | "origin">,
 ): TxnPlan | StoreRefusal {
-  // `rules` is the version of the store's behaviour that the log entry names. From `exactLimits` on, the limits of a
-  // transaction are measured exactly, so that no outcome depends on when a node has merged its index.
+  // From `exactLimits` on, the limits of a transaction are measured exactly, so that no outcome depends on when a node
+  // has merged its index.
   const isExact = supports(rules, "exactLimits");
   // A command can't pause, so `TxnWork` refuses a transaction that would read too many keys. It checks once before the
   // compares are evaluated, and once for the operations that they select, the path.
   //
   // A plain operation on one key skips these checks, unless it may scan many keys twice. One scan counts the keys for a
-  // quota. The other is needed to put a key that a large deletion has deleted, while that deletion's rows are still
-  // being written (`parts.pending`).
+  // quota. The other is needed to put a key that a pending deletion has deleted.
   const mayPassTwice = isExact && (origin?.quota ?? null) !== null && !parts.pending.isEmpty;
   const isPlain = isOneKey(txn) && !mayPassTwice;
   const invalid = (isExact && !isPlain ? refuseShape(txn, parts.maxReadKeys) : null) ?? refuseTxn(txn);

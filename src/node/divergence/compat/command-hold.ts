@@ -3,9 +3,8 @@
  * (`HostedMachine.mayDiffer`).
  *
  * A replicated class runs each call on the leader, and the log gets the changed rows by their keys. That needs exactly
- * equal states, and the snapshots of 0.2.0 were not exact. So after an upgrade, commands wait for the first check, in
- * which the nodes compare digests of a part of their states. Only if that shows that a state may differ do they wait
- * for the whole pass over all parts. `CheckRounds` reports each check here.
+ * equal states, and the snapshots of 0.2.0 were not exact. So after an upgrade, commands wait for the first check. Only
+ * if that shows that a state may differ do they wait for the whole pass over all parts.
  */
 
 import { firstGuardedRules } from "../../../raft/entry.ts";
