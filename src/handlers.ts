@@ -1,6 +1,6 @@
 /** Adds the store's handlers to the default export of an application's Worker. */
 
-import type { Env } from "./env.ts";
+import type { Env } from "./support/settings/env.ts";
 import { type MountOptions, mountStore } from "./mount.ts";
 import { scheduled } from "./scheduled.ts";
 

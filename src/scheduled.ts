@@ -2,7 +2,7 @@
 
 import { announceHealth, finishDeletions, registerUnlisted, runsStore } from "./app.ts";
 import { runBackups as runGroupBackups } from "./backup/archive/schedule.ts";
-import type { Env } from "./env.ts";
+import type { Env } from "./support/settings/env.ts";
 import { runObjectBackups } from "./objects/schedule.ts";
 
 /**

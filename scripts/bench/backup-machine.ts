@@ -1,7 +1,7 @@
 /** A state machine of any size, and a Worker that backs it up with the lines of docs/raft/state-machines.md. */
 
-import { encodeHex } from "../../src/bytes/hex.ts";
-import { sha256 } from "../../src/bytes/digest.ts";
+import { encodeHex } from "../../src/support/bytes/hex.ts";
+import { sha256 } from "../../src/support/bytes/digest.ts";
 import {
   allTables,
   type Env,

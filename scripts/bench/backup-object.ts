@@ -1,7 +1,7 @@
 /** A replicated object of any size, and a Worker that backs it up with the lines of docs/replicate/operations.md. */
 
-import { encodeHex } from "../../src/bytes/hex.ts";
-import { sha256 } from "../../src/bytes/digest.ts";
+import { encodeHex } from "../../src/support/bytes/hex.ts";
+import { sha256 } from "../../src/support/bytes/digest.ts";
 import { Replicated, replicas } from "../../src/index.ts";
 
 export { KeyValueNode } from "../../src/kv-node.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopBundler } from "../../src/local/bundle.ts";
-import { prices } from "../../src/support/prices.ts";
+import { prices } from "../../src/support/platform/prices.ts";
 import { projectPath } from "../lib/deployment.ts";
 import { type Load, loads } from "./calls/loads.ts";
 import type { Counts } from "./calls/meter.ts";

@@ -1,7 +1,7 @@
 /** The counter of the guide to state machines, in a Worker that makes its own load. */
 
 import { exactlyOnce, raftGroup, ReplicatedObject } from "../../src/index.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 
 export class CounterNode extends ReplicatedObject {

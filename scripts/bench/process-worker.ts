@@ -1,7 +1,7 @@
 /** The shipped Worker for `--processes`, whose nodes call each other directly over loopback. */
 
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { deliver, deliveryPath, nodeOf } from "../../test/chaos/routed-namespace.ts";
 

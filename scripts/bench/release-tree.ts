@@ -12,7 +12,7 @@ const harness = [
   "scripts/bench",
   "test",
   "docs/examples",
-  "src/support/prices.ts",
+  "src/support/platform/prices.ts",
   "src/emulator/network/rules.ts",
 ];
 

@@ -1,6 +1,6 @@
 /** The shipped Worker with nodes that count their requests, calls and alarms. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { type Activity, activityPath, sumOf } from "./activity.ts";
 

@@ -1,6 +1,6 @@
 /** The shipped Worker with nodes whose databases are full at `DISK_PAGES`, whatever their configured limit. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 
 export { default } from "../../src/worker.ts";

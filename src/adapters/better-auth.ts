@@ -1,6 +1,6 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
-import { encodeHex } from "../bytes/hex.ts";
+import { encodeHex } from "../support/bytes/hex.ts";
 import { checked } from "../client/base/arguments.ts";
 import { textOf } from "../client/base/bytes.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";

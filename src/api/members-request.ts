@@ -1,6 +1,6 @@
 /** Reads the members and the settings of a group, and their changes, from JSON. */
 
-import { isIdentifier, minStoreBytes, regions } from "../env.ts";
+import { isIdentifier, minStoreBytes, regions } from "../support/settings/env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { GroupSettings, RequestedChange } from "../protocol/membership.ts";
 import { maxValueBytes } from "../kv/limits.ts";

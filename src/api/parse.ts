@@ -5,8 +5,8 @@
  * seconds. A `parse…` function returns undefined for invalid text, and its caller words the error.
  */
 
-import { parseTtlMs, unitMs } from "../support/duration.ts";
-import { encodeText } from "../bytes/records.ts";
+import { parseTtlMs, unitMs } from "../support/time/duration.ts";
+import { encodeText } from "../support/bytes/records.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../kv/key-text.ts";

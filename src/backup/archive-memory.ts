@@ -9,7 +9,7 @@
 import { outOfMemory } from "../api/body/request-memory.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { type AnswerHolder, isolate, type Share, withShare } from "../support/memory.ts";
+import { type AnswerHolder, isolate, type Share, withShare } from "../support/memory/memory.ts";
 
 /**
  * The memory for one R2 object that is being decompressed or compressed, and for the keys of one call to the leader.

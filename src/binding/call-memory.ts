@@ -17,9 +17,9 @@ import { shownBytes } from "../kv/item-json.ts";
 import type { Item, OperationResult } from "../kv/model.ts";
 import type { WatchEvent } from "../kv/watch-model.ts";
 import { largeValueAdvice } from "../support/large-values.ts";
-import { isolate, memoryLimitBytes, type Share, smallBytes, withShare } from "../support/memory.ts";
-import { maxArgument, measure, numberedListBytes, objectBytes } from "../support/size.ts";
-import { pause } from "../support/time.ts";
+import { isolate, memoryLimitBytes, type Share, smallBytes, withShare } from "../support/memory/memory.ts";
+import { maxArgument, measure, numberedListBytes, objectBytes } from "../support/memory/size.ts";
+import { pause } from "../support/time/time.ts";
 
 /** The memory of one item as an object with its own byte arrays, not counting their content. */
 const entryBytes = 600;

@@ -18,7 +18,7 @@ import { refuseRequestInMaintenance } from "../cluster/access/maintenance.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import { defaultGroup } from "../cluster/access/target.ts";
 import { TokenDirectory } from "../cluster/system/tokens/token-directory.ts";
-import { type Env, systemGroup } from "../env.ts";
+import { type Env, systemGroup } from "../support/settings/env.ts";
 import { type BindingProps, cluster, readProps, registrar } from "./session.ts";
 import { bindingAdvice } from "./failure.ts";
 

@@ -1,6 +1,6 @@
 /** Leases, locks and elections for other Workers. */
 
-import { parseTtlMs } from "../support/duration.ts";
+import { parseTtlMs } from "../support/time/duration.ts";
 import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";

@@ -12,7 +12,7 @@ import { prefixEnd } from "../kv/key-text.ts";
 import { type ApiError, statusOfCode } from "../cluster/base/errors.ts";
 import type { SentWrites } from "../cluster/client/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import type { Item } from "../kv/model.ts";
 import type { ListQuery } from "../kv/query-model.ts";
 import { deleteOperation, listQuery, oneKey, putOperation, single } from "../kv/operations.ts";

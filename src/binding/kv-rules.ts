@@ -6,10 +6,10 @@
  * the store would allow more. They throw a `KvError`, whose cause reaches the caller unchanged.
  */
 
-import { lossOverRpc } from "../bytes/json-loss.ts";
+import { lossOverRpc } from "../support/json/json-loss.ts";
 import type { RequestMemory } from "../api/body/request-memory.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
-import { isHuge } from "../support/size.ts";
+import { isHuge } from "../support/memory/size.ts";
 import { largeValueAdvice } from "../support/large-values.ts";
 import { gatheredBytes } from "./bytes.ts";
 import { KvError } from "./failure.ts";

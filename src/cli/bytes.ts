@@ -1,7 +1,7 @@
 /** Reads and writes bytes as text, hexadecimal digits or base64. */
 
-import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
-import { decodeHex, encodeHex } from "../bytes/hex.ts";
+import { decodeBase64, encodeBase64 } from "../support/bytes/base64.ts";
+import { decodeHex, encodeHex } from "../support/bytes/hex.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 export type Notation = "text" | "hex" | "base64";

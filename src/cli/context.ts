@@ -6,7 +6,7 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { parseTtlMs } from "../support/duration.ts";
+import { parseTtlMs } from "../support/time/duration.ts";
 import type { Span } from "../client/index.ts";
 import { fromBytes, type Notation, toBytes, toKey } from "./bytes.ts";
 import { Connection } from "./connection.ts";

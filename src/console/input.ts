@@ -1,6 +1,6 @@
 /** Parses what the user has typed, and throws an `Error` for ambiguous text. */
 
-import { parseDurationMs } from "../support/duration.ts";
+import { parseDurationMs } from "../support/time/duration.ts";
 import { timeIn } from "../support/typed-time.ts";
 
 /**

@@ -5,7 +5,7 @@
  * wrapped versions of its handlers and its classes.
  */
 
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import type { KeyValueNode } from "../kv-node.ts";
 import { ReplicatedObject, runningNode } from "../node/replicated-object.ts";
 import { ClassObject } from "../replicated/class-object.ts";

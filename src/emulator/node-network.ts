@@ -5,7 +5,7 @@
  * decides whether and when to deliver it.
  */
 
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import { internalOrigin } from "../protocol/calls.ts";
 import { meetMethod } from "../replicated/codec/claim.ts";
 

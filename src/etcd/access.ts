@@ -4,7 +4,7 @@ import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, lookupFor } fro
 import type { Access } from "../cluster/access/access.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { readUserToken } from "../cluster/system/users/password.ts";
-import { type Env, isIdentifier } from "../env.ts";
+import { type Env, isIdentifier } from "../support/settings/env.ts";
 import { invalidArgument, StatusError } from "./status.ts";
 
 const authorization = /^(?:Bearer +(.+)|(\S+))$/i;

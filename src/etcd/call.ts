@@ -5,7 +5,7 @@ import type { ClusterClient } from "../cluster/client/cluster-client.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { BoundedMap } from "../support/bounded-map.ts";
+import { BoundedMap } from "../support/memory/bounded-map.ts";
 import type { ResponseHeader } from "./messages.ts";
 
 export interface Call {

@@ -9,7 +9,7 @@ import { jsonList } from "../api/respond.ts";
 import type { AnyMessageType, EnumType, FieldType, FieldTypes, Received, Scalar, Sent } from "./schema.ts";
 import { invalidArgument } from "./status.ts";
 import { parseWhole } from "../api/parse.ts";
-import { decodeBase64, encodeBase64 } from "../bytes/base64.ts";
+import { decodeBase64, encodeBase64 } from "../support/bytes/base64.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 

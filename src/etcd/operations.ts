@@ -5,7 +5,7 @@
  * checks that etcd makes before it reads any key, with etcd's exact error texts, because clients compare those.
  */
 
-import { mapList } from "../bytes/lazy-list.ts";
+import { mapList } from "../support/bytes/lazy-list.ts";
 import { maxReadOperations } from "../kv/codec.ts";
 import { maxKeyBytes, maxOperations, maxTxnDepth, maxStoredValueBytes } from "../kv/limits.ts";
 import { deleteOperation, hasWritten, putOperation, rangeOperation } from "../kv/operations.ts";

@@ -7,7 +7,7 @@
  */
 
 import { RequestMemory } from "../api/body/request-memory.ts";
-import { isolate } from "../support/memory.ts";
+import { isolate } from "../support/memory/memory.ts";
 import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 
 /** The maximum number of frames that a client may send ahead of the responses. It may create all its watches at once. */

@@ -6,8 +6,8 @@
  * for such sockets is full.
  */
 
-import { isolate, smallBytes } from "../support/memory.ts";
-import { pause } from "../support/time.ts";
+import { isolate, smallBytes } from "../support/memory/memory.ts";
+import { pause } from "../support/time/time.ts";
 
 /**
  * The platform does not report what a client has read (workerd 1.20261023). So time is divided into periods of this

@@ -5,8 +5,8 @@
  * nodes of different releases read the same bytes, so an existing encoding must never change.
  */
 
-import { lazyList } from "../bytes/lazy-list.ts";
-import { ByteReader, type ByteWriter, MalformedError } from "../bytes/records.ts";
+import { lazyList } from "../support/bytes/lazy-list.ts";
+import { ByteReader, type ByteWriter, MalformedError } from "../support/bytes/records.ts";
 import {
   isHeaderText,
   maxContentTypeLength,

@@ -6,7 +6,7 @@
  * follows. Old logs must stay readable, so new kinds are only appended.
  */
 
-import { type ByteReader, ByteWriter } from "../bytes/records.ts";
+import { type ByteReader, ByteWriter } from "../support/bytes/records.ts";
 import { commandIdBytes } from "../node/contract/versions.ts";
 import {
   decode,

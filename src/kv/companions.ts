@@ -6,7 +6,7 @@
  * keys of all names that begin with `shop/` must go with it.
  */
 
-import { concatenate } from "../bytes/records.ts";
+import { concatenate } from "../support/bytes/records.ts";
 import { maxKeyBytes } from "./limits.ts";
 import { authorRoot, escapedName, privateKindOf, privateRoot } from "./private-keys.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "./key-text.ts";

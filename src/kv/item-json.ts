@@ -1,7 +1,7 @@
 /** The REST API's JSON of keys, values and items, which watches send over WebSockets too. */
 
-import { encodeBase64 } from "../bytes/base64.ts";
-import { parseForJson } from "../bytes/exact-json.ts";
+import { encodeBase64 } from "../support/bytes/base64.ts";
+import { parseForJson } from "../support/json/exact-json.ts";
 import { type Item, type LeaseId, noLease, type Revisions, type Update } from "./model.ts";
 
 /** The content type of a value that was stored without one (RFC 9110, section 8.3). */

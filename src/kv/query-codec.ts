@@ -6,7 +6,7 @@
  * kind that it does not know as `malformed`.
  */
 
-import { type ByteReader, ByteWriter } from "../bytes/records.ts";
+import { type ByteReader, ByteWriter } from "../support/bytes/records.ts";
 import {
   decode,
   formatVersion,

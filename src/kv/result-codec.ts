@@ -6,7 +6,7 @@
  * store's revision.
  */
 
-import { type ByteReader, ByteWriter } from "../bytes/records.ts";
+import { type ByteReader, ByteWriter } from "../support/bytes/records.ts";
 import {
   decode,
   validate,

@@ -1,8 +1,8 @@
 /** How much history the store keeps, by `RAFT_HISTORY` or by a group's own setting. */
 
-import type { Env } from "../env.ts";
-import { readFields, wholeNumber } from "../settings/fields.ts";
-import { settingError } from "../settings/setting-error.ts";
+import type { Env } from "../support/settings/env.ts";
+import { readFields, wholeNumber } from "../support/settings/fields.ts";
+import { settingError } from "../support/settings/setting-error.ts";
 
 /** Only the leader's setting matters, because the command that it proposes contains the revision. */
 export type Retention =

@@ -1,6 +1,6 @@
 /** Encodes watch requests and the messages of a watch. */
 
-import { type ByteReader, ByteWriter } from "../bytes/records.ts";
+import { type ByteReader, ByteWriter } from "../support/bytes/records.ts";
 import {
   decode,
   validate,

@@ -1,7 +1,7 @@
 /** The timing of a cluster in a test, on which a busy machine causes no election. */
 
-import { isObject } from "../bytes/json.ts";
-import { deployedProtocol, type Timing } from "../settings/timing.ts";
+import { isObject } from "../support/json/json.ts";
+import { deployedProtocol, type Timing } from "../support/settings/timing.ts";
 
 /**
  * The long election timeouts do not slow a test down, because a request makes the nodes replace a failed leader at

@@ -7,8 +7,8 @@
  */
 
 import { resolve } from "node:path";
-import { localObjectBinding } from "../env.ts";
-import { defaultProfile } from "../settings/timing.ts";
+import { localObjectBinding } from "../support/settings/env.ts";
+import { defaultProfile } from "../support/settings/timing.ts";
 import { bundle } from "./bundle.ts";
 import { joinedLibrary } from "./joined-library.ts";
 import { classesOf, hostOf, type Project, shippedModule } from "./project.ts";

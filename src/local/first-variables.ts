@@ -7,7 +7,7 @@
 
 import { variablesFor } from "../config/defaults.ts";
 import { isRegion } from "../emulator/network/rules.ts";
-import { readMembers } from "../env.ts";
+import { readMembers } from "../support/settings/env.ts";
 
 type Variables = Readonly<Record<string, unknown>>;
 

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkNodeSettings } from "../env.ts";
+import { checkNodeSettings } from "../support/settings/env.ts";
 import { type MemberSpecification, objectName } from "../protocol/calls.ts";
 import { withCalmTiming } from "./calm-timing.ts";
 import type { Address } from "./control.ts";

@@ -1,6 +1,6 @@
 /** Deletes all Durable Objects between two tests in Cloudflare's Vitest plugin, where `durable-raft/testing` can't load anything else. */
 
-import { nodesToReset } from "../support/known-data.ts";
+import { nodesToReset } from "../support/platform/known-data.ts";
 
 /** What is used of the plugin's module `cloudflare:test`. */
 interface Plugin {

@@ -7,7 +7,7 @@
 import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { controlPath } from "../emulator/control-path.ts";
-import { isSettingError } from "../settings/setting-error.ts";
+import { isSettingError } from "../support/settings/setting-error.ts";
 import { readClusterStatus } from "./cluster-status.ts";
 import { type Address, control, servesStore, storeAddress } from "./control.ts";
 import { variablesOf } from "./emulate.ts";

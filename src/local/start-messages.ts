@@ -2,7 +2,7 @@
 
 import { readJwtSettings } from "../api/auth/jwt.ts";
 import { outdatedProfile, settingWarnings, unsafeProfile } from "../cluster/health/setting-warnings.ts";
-import { isObject } from "../bytes/json.ts";
+import { isObject } from "../support/json/json.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 
 /** Returns null unless the group has an even number of voters. */

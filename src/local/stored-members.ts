@@ -1,7 +1,7 @@
 /** Reads the members of the stored cluster, because configuration cannot change a group's first members. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { readMembers } from "../env.ts";
+import { readMembers } from "../support/settings/env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { UsageError } from "./start-options.ts";
 

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../client/index.ts";
-import { readMembers } from "../env.ts";
+import { readMembers } from "../support/settings/env.ts";
 import { buildProjects } from "./built.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
 import { emulate, variablesOf } from "./emulate.ts";

@@ -6,7 +6,7 @@ import { createUnlisted, eraseUnlisted } from "../cluster/members/unlisted.ts";
 import { type MemberReport, reportGroup } from "../cluster/members/node-status.ts";
 import { recoverGroup } from "../cluster/recovery/recovery.ts";
 import type { Target } from "../cluster/access/target.ts";
-import { checkedMembers, pathIn } from "../env.ts";
+import { checkedMembers, pathIn } from "../support/settings/env.ts";
 import type { MemberSpecification, NodeStatus } from "../protocol/calls.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";

@@ -6,8 +6,8 @@
  * result if it has seen that id before.
  */
 
-import { equalBytes } from "../bytes/compare.ts";
-import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
+import { equalBytes } from "../support/bytes/compare.ts";
+import { ByteReader, ByteWriter, unlessMalformed } from "../support/bytes/records.ts";
 import { type KeyTags, tagBytes } from "../cluster/client/call-keys.ts";
 
 /** Without a key of its caller, a command has a drawn id. */

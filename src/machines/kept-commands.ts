@@ -6,8 +6,8 @@
  * which lacks the space, and proposes sweeps. A sweep is an envelope with the id of a kept result, so it applies nothing.
  */
 
-import { equalBytes } from "../bytes/compare.ts";
-import { encodeHex } from "../bytes/hex.ts";
+import { equalBytes } from "../support/bytes/compare.ts";
+import { encodeHex } from "../support/bytes/hex.ts";
 import { tagBytes } from "../cluster/client/call-keys.ts";
 import { deletedAtOnce, type KeptResults, rowBytes } from "./kept-results.ts";
 import type { HostedMachine } from "../node/contract/internal.ts";

@@ -9,11 +9,11 @@
  * their ids and results in the order of the log, and expires as a whole.
  */
 
-import { equalBytes } from "../bytes/compare.ts";
-import { decodeHex } from "../bytes/hex.ts";
-import { ByteReader, ByteWriter, concatenate } from "../bytes/records.ts";
+import { equalBytes } from "../support/bytes/compare.ts";
+import { decodeHex } from "../support/bytes/hex.ts";
+import { ByteReader, ByteWriter, concatenate } from "../support/bytes/records.ts";
 import { slotBytes, tagBytes } from "../cluster/client/call-keys.ts";
-import type { Sql } from "../sql/sql.ts";
+import type { Sql } from "../support/sql/sql.ts";
 
 /**
  * The most expired rows that one call or one timer deletes. A full object refuses calls, so it runs the timer for

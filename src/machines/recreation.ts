@@ -11,7 +11,7 @@ import { idsOf, isMajority, tellNodes } from "../cluster/members/node-status.ts"
 import { placeGroup } from "../cluster/members/placement.ts";
 import { createUnlisted } from "../cluster/members/unlisted.ts";
 import { internalPath, type MemberSpecification } from "../protocol/calls.ts";
-import { parseJson } from "../bytes/json.ts";
+import { parseJson } from "../support/json/json.ts";
 import { encodeImport, transferPath, type TrialAnswer, trialPrefix } from "../protocol/machine-exports.ts";
 import { memberRecord } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";

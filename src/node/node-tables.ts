@@ -10,7 +10,7 @@
 
 import { epochOf, type StartRequest } from "../protocol/membership.ts";
 import { type Configuration, isJoint, members } from "../raft/configuration.ts";
-import { literal } from "../sql/table-shape.ts";
+import { literal } from "../support/sql/table-shape.ts";
 import type { Tables } from "./membership/bootstrap.ts";
 import { MemberRecord } from "./membership/member-record.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";

@@ -7,7 +7,7 @@ import { reportGroup } from "../cluster/members/node-status.ts";
 import { recoverGroup } from "../cluster/recovery/recovery.ts";
 import { skipEntry } from "../cluster/recovery/skip-entry.ts";
 import { recordRecovery, refuseDeletedNode } from "../cluster/system/groups/deletion.ts";
-import { systemGroup } from "../env.ts";
+import { systemGroup } from "../support/settings/env.ts";
 import { probe } from "../kv/operations.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import { chooseNode } from "../machines/choose-node.ts";

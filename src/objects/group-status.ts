@@ -10,9 +10,9 @@ import { groupStateOf, isHalfRestored } from "../cluster/health/group-state.ts";
 import { findUnheardPeers } from "../cluster/health/unheard-peers.ts";
 import { type GroupReport, maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
 import { boundClasses } from "../cluster/objects/classes.ts";
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import { isBoundName } from "../support/group-name.ts";
-import { awaitUpTo } from "../support/time.ts";
+import { awaitUpTo } from "../support/time/time.ts";
 import type { NamedGroup } from "./any-group.ts";
 
 /** What the nodes' statuses do not show. */

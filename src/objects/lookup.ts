@@ -19,7 +19,7 @@ import type { Registry } from "../cluster/objects/registry.ts";
 import type { ObjectBackup, ObjectEntry } from "../node/registry/entries.ts";
 import { exportFormats } from "../cluster/streams/export-frames.ts";
 import { type Target, within } from "../cluster/access/target.ts";
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import type { BackupKind } from "./backup-kind.ts";

@@ -6,7 +6,7 @@ import { idsOf, isMajority } from "../cluster/members/node-status.ts";
 import { readExport, storeExport } from "../machines/export.ts";
 import { type InspectedGroup, inspectGroup, silenceMs } from "../machines/inspection.ts";
 import { restoreGroup } from "../machines/restore.ts";
-import { parseJson } from "../bytes/json.ts";
+import { parseJson } from "../support/json/json.ts";
 import { type ExportRequest, type NoticeKey, transferPath } from "../protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";

@@ -1,12 +1,12 @@
 /** `/cluster/members` and `/cluster/transfer`: changes of a group's members and of its leader. */
 
 import { readStatus } from "../protocol/read-status.ts";
-import { isIdentifier } from "../env.ts";
+import { isIdentifier } from "../support/settings/env.ts";
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange, TransferAnswer } from "../protocol/membership.ts";
 import { notUnderstood } from "../cluster/base/errors.ts";
 import { idRule, readChanges, readFields, readId } from "../api/members-request.ts";
-import { parseJson } from "../bytes/json.ts";
+import { parseJson } from "../support/json/json.ts";
 import { readNewestStatus } from "../cluster/members/node-status.ts";
 import { refuseParameter } from "../api/parameters.ts";
 import { jsonResponse } from "../api/respond.ts";

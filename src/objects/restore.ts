@@ -8,7 +8,7 @@
  * data.
  */
 
-import { ignoringLock } from "../support/bucket-calls.ts";
+import { ignoringLock } from "../support/platform/bucket-calls.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { Registry } from "../cluster/objects/registry.ts";

@@ -9,11 +9,11 @@
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
-import { isLocked } from "../support/bucket-calls.ts";
+import { isLocked } from "../support/platform/bucket-calls.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import type { Notice } from "../node/registry/entries.ts";
-import type { Env } from "../env.ts";
+import type { Env } from "../support/settings/env.ts";
 import { classTarget } from "../replicated/calls/deployment.ts";
 import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { plural } from "../support/format.ts";

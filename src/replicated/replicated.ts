@@ -7,7 +7,7 @@
  */
 
 import { DurableObject } from "cloudflare:workers";
-import { workerEnv } from "../machines/worker-runtime.ts";
+import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
 import { type Effect, requireBindings } from "./effects/effect.ts";

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeCursor, decodeListCursor, encodeCursor, encodeListCursor } from "../../src/api/parameters.ts";
-import { decodeBase64Url, encodeBase64, encodeBase64Url } from "../../src/bytes/base64.ts";
+import { decodeBase64Url, encodeBase64, encodeBase64Url } from "../../src/support/bytes/base64.ts";
 
 test("a cursor encodes a key in characters that are safe in URLs", () => {
   fc.assert(

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { type ErrorBody, failure, TestClient } from "./client.ts";
 
 describe("addresses", () => {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/store/store-target.ts";
-import { type Env, systemGroup } from "../../src/env.ts";
+import { type Env, systemGroup } from "../../src/support/settings/env.ts";
 import { monitorObject } from "../../src/protocol/monitor.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

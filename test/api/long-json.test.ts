@@ -1,7 +1,7 @@
 /** JSON with long lists: the same text, in parts. */
 
 import { jsonBody, jsonLinesBody, jsonList, jsonValue, jsonWithin } from "../../src/api/respond.ts";
-import { lazyList } from "../../src/bytes/lazy-list.ts";
+import { lazyList } from "../../src/support/bytes/lazy-list.ts";
 
 import { expect, test } from "vitest";
 

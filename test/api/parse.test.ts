@@ -1,7 +1,7 @@
 /** Tests numbers, durations and times in the spellings that people use. */
 
 import { describe, expect, test } from "vitest";
-import { parseDurationMs, parseTtlMs } from "../../src/support/duration.ts";
+import { parseDurationMs, parseTtlMs } from "../../src/support/time/duration.ts";
 import { lifetimeOf, parseCount, parseInt64, parseMomentMs } from "../../src/api/parse.ts";
 
 describe("a whole number", () => {

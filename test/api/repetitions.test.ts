@@ -3,8 +3,8 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { GroupDirectory } from "../../src/cluster/system/groups/directory.ts";
-import { systemGroup } from "../../src/env.ts";
-import { decodeParts } from "../../src/bytes/parts.ts";
+import { systemGroup } from "../../src/support/settings/env.ts";
+import { decodeParts } from "../../src/support/bytes/parts.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { linesOf } from "../backup/backup-client.ts";

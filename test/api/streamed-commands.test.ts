@@ -12,8 +12,8 @@ import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import { encodeResult } from "../../src/kv/result-codec.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";
-import { isolate } from "../../src/support/memory.ts";
-import { pause } from "../../src/support/time.ts";
+import { isolate } from "../../src/support/memory/memory.ts";
+import { pause } from "../../src/support/time/time.ts";
 
 const revision = 7;
 const done = (result: Uint8Array): CallOutcome => ({ done: true, index: 1, result });

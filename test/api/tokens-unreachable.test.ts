@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { defaultTimeoutMs } from "../../src/cluster/access/target.ts";
-import { systemGroup } from "../../src/env.ts";
+import { systemGroup } from "../../src/support/settings/env.ts";
 import { faults } from "../cluster/faults.ts";
 import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
 import { failure, TestClient } from "./client.ts";

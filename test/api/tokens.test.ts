@@ -1,7 +1,7 @@
 /** Tests tokens: their administration, what they allow, and how soon a change takes effect. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { systemGroup } from "../../src/env.ts";
+import { systemGroup } from "../../src/support/settings/env.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { faults } from "../cluster/faults.ts";
 import { failure, TestClient } from "./client.ts";

@@ -1,6 +1,6 @@
 /** A bucket in memory, with what backups need of R2: its calls, its temporary errors, its locks and its lifecycle rules. */
 
-import { concatenate } from "../../src/bytes/records.ts";
+import { concatenate } from "../../src/support/bytes/records.ts";
 
 interface Stored {
   readonly bytes: Uint8Array<ArrayBuffer>;

@@ -7,8 +7,8 @@ import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { openRaftWatch } from "../../src/binding/watch.ts";
 import { copy, put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
-import { maxOpenRequests } from "../../src/support/memory.ts";
-import { pause } from "../../src/support/time.ts";
+import { maxOpenRequests } from "../../src/support/memory/memory.ts";
+import { pause } from "../../src/support/time/time.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { useBudget } from "../support/use-budget.ts";
 

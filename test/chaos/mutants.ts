@@ -1,6 +1,6 @@
 /** Deliberate mistakes that chaos runs must find, most of which show only when processes die or pause. */
 
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { HardState } from "../../src/raft/entry.ts";
 import { Leader } from "../../src/raft/leader.ts";

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, request } from "undici";
-import { decodeBase64 } from "../../src/bytes/base64.ts";
+import { decodeBase64 } from "../../src/support/bytes/base64.ts";
 import { internalHeader } from "../../src/protocol/calls.ts";
 import type { Random } from "../sim/random.ts";
 import { deliveryPath, nodeOf } from "./routed-namespace.ts";

@@ -1,6 +1,6 @@
 /** Adapts the Worker of any release to a cluster of processes. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { deliver, deliveryPath, type Route, routedNamespace } from "./routed-namespace.ts";
 
 export interface ProcessEnv extends Env {

@@ -1,6 +1,6 @@
 /** The binding `RAFT_NODE` of a Worker, with a `FakeGroup` for each name, and a record of all calls. */
 
-import { type Env, regions, systemGroup } from "../../src/env.ts";
+import { type Env, regions, systemGroup } from "../../src/support/settings/env.ts";
 import { defaultGroup, groupTarget, type Target } from "../../src/cluster/access/target.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
 import { newProjectVariables } from "../support/new-project.ts";

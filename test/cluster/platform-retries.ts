@@ -1,6 +1,6 @@
 /** Objects whose calls get lost on the way, and are retried as the platform does it. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";
 
 /** Where an attempt of the platform gets lost: before the object receives the call, or on the way back. */

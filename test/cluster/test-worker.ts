@@ -1,7 +1,7 @@
 /** One isolate of the Worker over fake nodes, for the clients of the tests. */
 
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import type { FakeGroup } from "./fake-group.ts";
 import { FakeNamespace } from "./fake-namespace.ts";
 import { asRequest } from "../support/wait-order.ts";

@@ -8,7 +8,7 @@ import { observe } from "../../src/cluster/coordination/observe.ts";
 import { OwnLease } from "../../src/cluster/coordination/own-lease.ts";
 import { openWatch } from "../../src/cluster/watch/store-watch.ts";
 import { encodeWatchMessage } from "../../src/kv/watch-codec.ts";
-import { isolate, requestBytes, watchBytes } from "../../src/support/memory.ts";
+import { isolate, requestBytes, watchBytes } from "../../src/support/memory/memory.ts";
 
 function begin(waiters: number) {
   const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));

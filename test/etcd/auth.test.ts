@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { usersKey } from "../../src/cluster/system/users/record.ts";
-import { systemGroup } from "../../src/env.ts";
+import { systemGroup } from "../../src/support/settings/env.ts";
 import { oneKey, rangeOperation } from "../../src/kv/operations.ts";
 import { differences } from "./auth-steps.ts";
 import { base64, codes, EtcdApp, type Json, type Reply, told } from "./etcd-app.ts";

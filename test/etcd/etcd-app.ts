@@ -1,6 +1,6 @@
 /** Sends requests of etcd's clients to a Worker over fake nodes. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import type { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 

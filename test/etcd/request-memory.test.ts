@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { readDocument } from "../../src/etcd/request-body.ts";
-import { isolate } from "../../src/support/memory.ts";
+import { isolate } from "../../src/support/memory/memory.ts";
 
 const row = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`m${at}`, 0]));
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { socketStream } from "../../src/etcd/streams.ts";
-import { maxWatchesBytes } from "../../src/support/memory.ts";
+import { maxWatchesBytes } from "../../src/support/memory/memory.ts";
 import { useBudget } from "../support/use-budget.ts";
 
 function open() {

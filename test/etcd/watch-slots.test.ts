@@ -1,7 +1,7 @@
 /** Tests that the watches of one stream take turns with their large messages. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { encodeLengthPrefixed } from "../../src/bytes/parts.ts";
+import { encodeLengthPrefixed } from "../../src/support/bytes/parts.ts";
 import { NodeStream } from "../../src/cluster/streams/node-stream.ts";
 import { ResumingStream, type SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";

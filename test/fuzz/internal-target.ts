@@ -3,13 +3,13 @@
 import * as fc from "fast-check";
 import { maxBatchCommands } from "../../src/protocol/batch.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
-import { encodeBase64 } from "../../src/bytes/base64.ts";
+import { encodeBase64 } from "../../src/support/bytes/base64.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeResult } from "../../src/kv/result-codec.ts";
 import { encodeWatchRequest } from "../../src/kv/watch-codec.ts";
 import { type BundledCall, encodeBundle } from "../../src/protocol/bundle.ts";
-import { encodeParts } from "../../src/bytes/parts.ts";
+import { encodeParts } from "../../src/support/bytes/parts.ts";
 import * as records from "../kv/record-arbitraries.ts";
 import { byteChange, changeBytes } from "./change-bytes.ts";
 import { changeJson, jsonChange } from "./change-json.ts";

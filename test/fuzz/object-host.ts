@@ -1,6 +1,6 @@
 /** A simulated object without a running timeline, so its alarm never fires. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import type { Node } from "../../src/node/node.ts";
 import { internalHeader, internalOrigin } from "../../src/protocol/calls.ts";

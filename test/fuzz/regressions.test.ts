@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { encodeBundle } from "../../src/protocol/bundle.ts";
 import { internalPath, refusalStatus } from "../../src/protocol/calls.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
-import { encodePage } from "../../src/sql/page-codec.ts";
+import { encodePage } from "../../src/support/sql/page-codec.ts";
 import {
   addChecksum,
   decodePageAnswer,

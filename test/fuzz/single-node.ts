@@ -1,8 +1,8 @@
 /** A single node in a given role, with simulated peers, which can be reset. */
 
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
 import type { RoleName } from "../../src/raft/role.ts";
 import type { Entry } from "../../src/raft/entry.ts";

@@ -11,7 +11,7 @@ import {
   type SnapshotPage,
 } from "../../src/node/transport/snapshot-page.ts";
 import { storeTables } from "../../src/kv/store/schema.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { InstallSnapshot } from "../../src/raft/message.ts";
 import { byteChange, type ByteChange, changeBytes } from "./change-bytes.ts";

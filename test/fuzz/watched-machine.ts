@@ -1,7 +1,7 @@
 /** A key-value store that reports which commands changed its state. */
 
 import { KeyValueNode } from "../../src/kv-node.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/sql/sql.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { VirtualRequest } from "../system/http.ts";

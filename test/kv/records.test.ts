@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { isLazy } from "../../src/bytes/lazy-list.ts";
-import { ByteWriter } from "../../src/bytes/records.ts";
+import { isLazy } from "../../src/support/bytes/lazy-list.ts";
+import { ByteWriter } from "../../src/support/bytes/records.ts";
 import { maxReadOperations } from "../../src/kv/codec.ts";
 import { decodeAnswer, decodeQuery, encodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeCommand, encodeCommand, withOrigin } from "../../src/kv/command-codec.ts";

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { addFirstVariables, deploymentPath, readDeployment } from "../../scripts/lib/deployment.ts";
 import { jurisdictions, presets, variablesFor } from "../../src/config/defaults.ts";
 import { calmTiming, withCalmTiming } from "../../src/local/calm-timing.ts";
-import { readTiming } from "../../src/settings/timing.ts";
+import { readTiming } from "../../src/support/settings/timing.ts";
 
 const shipped = readFileSync(deploymentPath, "utf8");
 const ofNewProject = variablesFor({ layout: presets.europe });

@@ -1,7 +1,7 @@
 /** A stopped node ignores late answers, because another node may be using its storage. */
 
 import { beforeEach, expect, test } from "vitest";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
 import { join } from "../../src/node/membership/bootstrap.ts";
 import { firstGroupId, newIdentity, recoveredGroupId } from "../../src/node/storage/identity.ts";

@@ -1,7 +1,7 @@
 /** A state machine for tests, with a database that survives restarts. */
 
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { NodeSql } from "../support/node-sql.ts";

@@ -1,6 +1,6 @@
 /** The encoding of a batch's results. */
 
-import { MalformedError } from "../../src/bytes/records.ts";
+import { MalformedError } from "../../src/support/bytes/records.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MalformedError } from "../../src/bytes/records.ts";
+import { MalformedError } from "../../src/support/bytes/records.ts";
 import {
   type BundledAnswer,
   type BundledCall,

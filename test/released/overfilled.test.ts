@@ -5,7 +5,7 @@ import { createApp } from "../../src/app.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
-import type { SqlCursor, SqlRow, SqlValue } from "../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { JournaledSql } from "../system/journaled-sql.ts";
 import type { Reply } from "../system/record.ts";
 import { ids, SmallGroup } from "../system/small-group.ts";

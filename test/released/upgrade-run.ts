@@ -1,7 +1,7 @@
 /** Takes a deployment from a release to today's code in virtual time, under load and faults. */
 
 import { createApp } from "../../src/app.ts";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { Random } from "../sim/random.ts";
 import { checkPromises } from "../system/checks/check-promises.ts";

@@ -2,7 +2,7 @@
 
 import { DefinedSnapshots } from "../../src/node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { ClassNode, type ClassOptions, type TestClass } from "./class-node.ts";
 
 /** Returns a new node that has a snapshot of the other, and the entries after it. `meanwhile` runs after each page. */

@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { inSection } from "../../src/replicated/sandbox/sections.ts";
 import { plainGroupOf } from "../../src/replicated/calls/object-names.ts";
-import { readStatements } from "../../src/sql/statement.ts";
+import { readStatements } from "../../src/support/sql/statement.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 function heapBytes(): number {

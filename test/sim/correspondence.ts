@@ -1,6 +1,6 @@
 /** The messages between an instance and its peers, with the real frame validator. */
 
-import { MalformedError } from "../../src/bytes/records.ts";
+import { MalformedError } from "../../src/support/bytes/records.ts";
 import type { FailedJoin } from "../../src/node/membership/administration.ts";
 import type { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import {

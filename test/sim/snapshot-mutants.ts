@@ -1,7 +1,7 @@
 /** Mutants of sending and installing snapshots. */
 
 import type { Page } from "../../src/node/snapshot/snapshot-store.ts";
-import { TableCut } from "../../src/sql/table-cut.ts";
+import { TableCut } from "../../src/support/sql/table-cut.ts";
 import type { RaftLog } from "../../src/raft/log.ts";
 import type { Snapshot } from "../../src/raft/message.ts";
 import { Raft } from "../../src/raft/raft.ts";

@@ -1,7 +1,7 @@
 /** A Worker that holds locks, permits and `once` in its requests, with no code for visitors that leave. */
 
 import { connect, type RaftBinding } from "../../src/client/index.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { createApp } from "../../src/index.ts";
 
 export { KeyValueNode, Raft } from "../../src/index.ts";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseDurationMs, parseTtlMs } from "../../src/support/duration.ts";
+import { parseDurationMs, parseTtlMs } from "../../src/support/time/duration.ts";
 import { formatBytes, formatDuration } from "../../src/support/format.ts";
 
 test("a size has at most three digits", () => {

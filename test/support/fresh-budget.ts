@@ -1,7 +1,7 @@
 /** Starts each test with an empty budget of memory, because in virtual time the shares of earlier tests never lapse. */
 
 import { afterEach, assert, beforeEach } from "vitest";
-import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory/memory.ts";
 import { takeInversions } from "./wait-order.ts";
 
 beforeEach(() => {

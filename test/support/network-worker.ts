@@ -4,7 +4,7 @@ import { controlPath } from "../../src/emulator/control-path.ts";
 import { controlNetwork } from "../../src/emulator/network/control.ts";
 import { serveAtEdge } from "../../src/emulator/network/edge.ts";
 import { nodeOnNetwork } from "../../src/emulator/network/node.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as TestNode } from "./worker.ts";
 
 export const KeyValueNode = nodeOnNetwork(TestNode);

@@ -1,6 +1,6 @@
 /** Turns on the writers of the formats that only the next release writes. */
 
-import { nextFormats } from "../../src/bytes/next-formats.ts";
+import { nextFormats } from "../../src/support/bytes/next-formats.ts";
 
 export function setNextFormats(isOn: boolean): void {
   if (isOn) Reflect.set(globalThis, nextFormats, true);

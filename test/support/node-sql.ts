@@ -2,7 +2,7 @@
 
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/sql/sql.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 
 /** SQLite's default. */
 const pageBytes = 4096;

@@ -1,7 +1,7 @@
 /** A state machine that appends numbers to a list, and sends each to its subscribers with its position. */
 
 import type { Sink, Subscription } from "../../src/node/contract/streams.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 
 /** The request of a subscriber. */

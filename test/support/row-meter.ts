@@ -11,8 +11,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { encodeBase64 } from "../../src/bytes/base64.ts";
-import type { SqlValue } from "../../src/sql/sql.ts";
+import { encodeBase64 } from "../../src/support/bytes/base64.ts";
+import type { SqlValue } from "../../src/support/sql/sql.ts";
 import { NodeSql, type SqlObserver } from "./node-sql.ts";
 
 export interface Rows {

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { storeTables } from "../../src/kv/store/schema.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { stateRows } from "./store-content.ts";
 
 const decoder = new TextDecoder("latin1");

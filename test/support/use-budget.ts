@@ -1,7 +1,7 @@
 /** Gives one test a budget of memory of its own. */
 
 import { onTestFinished, vi } from "vitest";
-import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory/memory.ts";
 
 export function useBudget(limitBytes?: number): MemoryBudget {
   const budget = new MemoryBudget(limitBytes);

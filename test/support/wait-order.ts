@@ -1,8 +1,8 @@
 /** Checks that requests wait for memory in the order of the pools' ranks, whether or not a pool is full. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { poolRules } from "../../src/support/memory-pools.ts";
-import { Share } from "../../src/support/memory.ts";
+import { poolRules } from "../../src/support/memory/memory-pools.ts";
+import { Share } from "../../src/support/memory/memory.ts";
 
 const taken = new AsyncLocalStorage<Set<Share>>();
 const inversions: string[] = [];

@@ -1,6 +1,6 @@
 /** Deliberate bugs behind `update`, `transaction`, `limit`, `withLock`, `withPermit` and `once`, which nearly any seed shows. */
 
-import { equalBytes } from "../../src/bytes/compare.ts";
+import { equalBytes } from "../../src/support/bytes/compare.ts";
 import { Api } from "../../src/client/transport/api.ts";
 import { RaftError } from "../../src/client/base/errors.ts";
 import { Place, type WaiterRequest } from "../../src/cluster/coordination/place.ts";

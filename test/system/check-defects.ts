@@ -1,7 +1,7 @@
 /** Proxies that break a deployment in the ways that `raftctl check` looks for. */
 
 import type { VerdictId } from "../../src/cli/check/verdict.ts";
-import { pause } from "../../src/support/time.ts";
+import { pause } from "../../src/support/time/time.ts";
 import { apiToken, type Proxy } from "./checked-deployment.ts";
 
 export type Defect = readonly [what: string, failing: VerdictId, create: () => Proxy];

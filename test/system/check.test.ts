@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { renderCheckPage } from "../../src/cli/check/page.ts";
 import type { CheckReport, VerdictId } from "../../src/cli/check/verdict.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { isLong } from "../support/extent.ts";
 import * as broken from "./check-defects.ts";
 import { apiToken, CheckedSystem, scratchName } from "./checked-deployment.ts";

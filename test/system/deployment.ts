@@ -1,7 +1,7 @@
 /** The deployed product in virtual time: isolates of the Worker and the objects of the nodes, over a given network. */
 
 import { type Layout, presets, variablesFor } from "../../src/config/defaults.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../src/protocol/calls.ts";

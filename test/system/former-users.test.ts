@@ -1,7 +1,7 @@
 /** etcd's users of a deleted group, which isolates remember for a while. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { maxRecordAgeMs } from "../../src/cluster/system/record-cache.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";

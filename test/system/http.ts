@@ -1,6 +1,6 @@
 /** Fast replacements of `Headers`, `Request` and `Response`, with the parts that the product uses. */
 
-import { concatenate } from "../../src/bytes/records.ts";
+import { concatenate } from "../../src/support/bytes/records.ts";
 import type { ClientSocket } from "./socket.ts";
 
 type HeadersSource = VirtualHeaders | Readonly<Record<string, string>> | Iterable<readonly [string, string]>;

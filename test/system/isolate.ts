@@ -1,7 +1,7 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { currentRequest } from "../fuzz/durable-object.ts";
 import { type Callee, connectionLost, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";

@@ -1,6 +1,6 @@
 /** The storage of an object, which can return to its last confirmed write. */
 
-import type { SqlCursor, SqlRow, SqlValue } from "../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
 type Value = SqlValue | Uint8Array;

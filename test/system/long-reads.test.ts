@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { parsePlot } from "./plot.ts";
 import { run } from "./run.ts";

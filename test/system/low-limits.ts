@@ -4,7 +4,7 @@ import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine, type StoreOptions } from "../../src/kv/machine.ts";
 import { decodeResult } from "../../src/kv/result-codec.ts";
 import { defaultIndexLimits } from "../../src/kv/store/mvcc/key-index.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";

@@ -1,7 +1,7 @@
 /** Tests the whole product in one isolate whose budget of memory is far too small. */
 
 import { afterEach, expect, test } from "vitest";
-import { isolate, MemoryBudget, memoryLimitBytes } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget, memoryLimitBytes } from "../../src/support/memory/memory.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";
 

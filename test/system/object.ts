@@ -1,10 +1,10 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
 import { limits, platformError } from "../../src/emulator/network/rules.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { SqlCursor, SqlRow, SqlValue } from "../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { type Callee, type Runtime, PlatformError, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
 import { Invocation } from "./invocation.ts";

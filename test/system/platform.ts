@@ -3,11 +3,11 @@
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { jsonBody } from "../../src/api/respond.ts";
-import { concatenate } from "../../src/bytes/records.ts";
+import { concatenate } from "../../src/support/bytes/records.ts";
 import { allSeries } from "../../src/client/transport/numbered-keys.ts";
-import { callContext } from "../../src/support/observed.ts";
+import { callContext } from "../../src/support/platform/observed.ts";
 import { ObjectTimers } from "../../src/node/base/timers.ts";
-import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory/memory.ts";
 import { currentRequest } from "../fuzz/durable-object.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";

@@ -1,7 +1,7 @@
 /** Tests that the simulators spend most of their seeds on the protocol that is deployed, and some on the others. */
 
 import { expect, test } from "vitest";
-import { deployedProtocol, type Timing } from "../../src/settings/timing.ts";
+import { deployedProtocol, type Timing } from "../../src/support/settings/timing.ts";
 import { drawUpgradeSettings } from "../released/upgrade-run.ts";
 import { timingOf } from "../replicated/simulation/application.ts";
 import { drawSettings as drawCoreSettings } from "../sim/draw-settings.ts";

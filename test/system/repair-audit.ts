@@ -1,6 +1,6 @@
 /** Checks each change that a repair proposes, and keeps the faults that only a repair ends. */
 
-import type { Repair } from "../../src/env.ts";
+import type { Repair } from "../../src/support/settings/env.ts";
 import { maxAttempts } from "../../src/node/membership/repair-plan.ts";
 import { isWhole, repairStateOf } from "../../src/node/storage/repair-state.ts";
 import { wholeGroup } from "../../src/raft/configuration.ts";

@@ -1,7 +1,7 @@
 /** Tests the repair of a group in virtual time, with the timing and the half hour of a deployment. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { Random } from "../sim/random.ts";
 import { extent } from "../support/extent.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { maxRecordAgeMs, RecordCache } from "../../src/cluster/system/record-cache.ts";
 import type { Access } from "../../src/cluster/access/access.ts";
 import { UserDirectory } from "../../src/cluster/system/users/user-directory.ts";
-import { systemGroup } from "../../src/env.ts";
+import { systemGroup } from "../../src/support/settings/env.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { Random } from "../sim/random.ts";
 import type { Client } from "./client.ts";

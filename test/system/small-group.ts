@@ -1,6 +1,6 @@
 /** A simulated group of three voters whose disks end at their limits, behind the public API. */
 
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import type { Reply } from "./record.ts";
 import { drawSettings } from "./settings.ts";
 import type { StoredObject } from "./object.ts";

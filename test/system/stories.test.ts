@@ -1,7 +1,7 @@
 /** Stories in which a fault, a full store or a pause meets a request at one particular moment. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import type { Passage } from "./network.ts";

@@ -1,7 +1,7 @@
 /** Repeated requests that were meant for a deleted group, and meet its successor. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import { drawSettings } from "./settings.ts";

@@ -2,7 +2,7 @@
 
 import { env } from "cloudflare:workers";
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import type { TestGroup } from "./test-group.ts";
 
 export interface ApiAnswer {

@@ -1,6 +1,6 @@
 /** The faults of groups under test, set by tests and applied by their nodes in the same isolate. */
 
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 
 export interface Activity {

@@ -3,10 +3,10 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { platformError } from "../../src/emulator/network/rules.ts";
 import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
 import { faults } from "./faults.ts";
 

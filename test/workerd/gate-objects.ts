@@ -3,7 +3,7 @@
 import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
 import { keepAliveOf } from "../../src/api/group-request.ts";
 import { type ChunkWriter, GatedStreams } from "../../src/node/streams/gated-streams.ts";
-import { callContext, tellsCallersApart } from "../../src/support/observed.ts";
+import { callContext, tellsCallersApart } from "../../src/support/platform/observed.ts";
 import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 

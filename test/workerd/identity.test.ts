@@ -8,7 +8,7 @@ import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";
 import { env } from "cloudflare:workers";
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { Raft } from "../../src/binding/entrypoint.ts";
 import { connect } from "../../src/client/index.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { EventReader } from "../support/event-reader.ts";

@@ -1,7 +1,7 @@
 /** Tests reads with a leader lease on real nodes: their cost, and when there is no lease. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import type { Timing } from "../../src/settings/timing.ts";
+import type { Timing } from "../../src/support/settings/timing.ts";
 import type { NodeStatus } from "../../src/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { awake, eventually, TestGroup } from "./test-group.ts";

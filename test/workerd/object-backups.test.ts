@@ -3,7 +3,7 @@
 import { env as bindings } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { runObjectBackups } from "../../src/objects/schedule.ts";
 import { lab } from "./lab.ts";
 

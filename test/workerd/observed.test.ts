@@ -4,7 +4,7 @@ import { runInDurableObject } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { PlainInstance } from "../../src/replicated/movable/plain-instance.ts";
-import { blockEndsLater, knownLength } from "../../src/support/observed.ts";
+import { blockEndsLater, knownLength } from "../../src/support/platform/observed.ts";
 import type { GateEnv, Gateless } from "./gate-objects.ts";
 
 const { GATE, RAFT_BACKUPS: bucket } = env as unknown as GateEnv & { readonly RAFT_BACKUPS: R2Bucket };

@@ -11,7 +11,7 @@
 
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, test, vi } from "vitest";
-import { callContext } from "../../src/support/observed.ts";
+import { callContext } from "../../src/support/platform/observed.ts";
 import { cartOf, type GateEnv, type Gateless, type Step } from "./gate-objects.ts";
 
 const { GATE, SINK } = env as unknown as GateEnv;

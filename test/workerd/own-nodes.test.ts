@@ -3,7 +3,7 @@
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { deploymentOf } from "../../src/backup/archive/deployment.ts";
-import { type Env, inJurisdiction } from "../../src/env.ts";
+import { type Env, inJurisdiction } from "../../src/support/settings/env.ts";
 
 const bound = env as unknown as Env;
 const named = (RAFT_NODE: string): Env => ({ ...bound, RAFT_NODE }) as unknown as Env;

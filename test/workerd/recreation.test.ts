@@ -7,7 +7,7 @@ import { createApp } from "../../src/app.ts";
 import { Archive } from "../../src/backup/archive/archive.ts";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { TokenStore } from "../../src/cluster/system/tokens/token-store.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";

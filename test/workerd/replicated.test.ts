@@ -7,7 +7,7 @@ import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { type DeferredCall, deferCalls } from "../../src/replicated/sandbox/deferred-calls.ts";
 import { LeftCalls } from "../../src/replicated/sandbox/deferred-call-queue.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
-import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

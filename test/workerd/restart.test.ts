@@ -2,7 +2,7 @@
 
 import { abortAllDurableObjects, evictDurableObject, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { readMembers } from "../../src/env.ts";
+import { readMembers } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { awake, brisk, eventually, TestGroup } from "./test-group.ts";

@@ -7,7 +7,7 @@ import { createApp } from "../../src/app.ts";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { deleteGroup } from "../../src/cluster/system/groups/deletion.ts";
 import { groupTarget } from "../../src/cluster/access/target.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";

@@ -4,7 +4,7 @@ import { runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
 import { content } from "../support/store-content.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { faults } from "./faults.ts";
 import { bytes, eventually, putCommand, TestGroup, calm } from "./test-group.ts";
 import { ApiClient } from "./api-client.ts";

@@ -7,7 +7,7 @@ import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import { configuration, entriesFrom, identity, save, step, StorageModel } from "../node/storage-model.ts";
 import { TestGroup } from "./test-group.ts";
 import type { StoreOptions } from "../../src/kv/machine.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import { storeTables } from "../../src/kv/store/schema.ts";
 import { checksummedWrites, knownHashes } from "../kv/store/checksummed.ts";
 import { log } from "../kv/store/arbitraries.ts";

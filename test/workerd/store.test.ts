@@ -4,7 +4,7 @@ import { abortAllDurableObjects, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup, eventually } from "./test-group.ts";

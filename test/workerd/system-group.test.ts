@@ -7,7 +7,7 @@ import { createApp } from "../../src/app.ts";
 import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/store/store-target.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/kv/operations.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { faults } from "./faults.ts";

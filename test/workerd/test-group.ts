@@ -2,8 +2,8 @@
 
 import { env } from "cloudflare:workers";
 import { runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
-import type { Env } from "../../src/env.ts";
-import { deployedProtocol, profiles, type Timing } from "../../src/settings/timing.ts";
+import type { Env } from "../../src/support/settings/env.ts";
+import { deployedProtocol, profiles, type Timing } from "../../src/support/settings/timing.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import {

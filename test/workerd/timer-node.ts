@@ -1,9 +1,9 @@
 /** Nodes that replicate timers, and groups of them. */
 
 import { env } from "cloudflare:workers";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-import type { Sql } from "../../src/sql/sql.ts";
+import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import { faultyNetwork } from "./faulty-node.ts";

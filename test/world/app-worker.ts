@@ -7,7 +7,7 @@ import type * as Middleware from "../../src/adapters/hono.ts";
 import type { Raft } from "../../src/binding/entrypoint.ts";
 import type * as Client from "../../src/client/index.ts";
 import type * as Outlive from "../../src/client/base/outlive.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { waitUntil } from "../fuzz/durable-object.ts";
 import { sourceOf } from "../support/guard-mutants.ts";
 import { projectPath } from "../support/source-tree.ts";

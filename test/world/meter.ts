@@ -1,6 +1,6 @@
 /** Counts what the platform bills for an object. */
 
-import { prices } from "../../src/support/prices.ts";
+import { prices } from "../../src/support/platform/prices.ts";
 import { RowCount, type RowMeter } from "../support/row-meter.ts";
 import type { StoredObject } from "../system/object.ts";
 

@@ -1,8 +1,8 @@
 /** A simulated deployment as its operator sees it. */
 
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import type { DeploymentHealth, GroupState } from "../../src/client/index.ts";
-import type { Env } from "../../src/env.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { begin, served } from "./benchmark/scenes.ts";
 import type { User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";

@@ -8,7 +8,7 @@ import { putOperation, single } from "../../src/kv/operations.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import { replicate } from "../../src/replicated/replicate.ts";
-import { pause } from "../../src/support/time.ts";
+import { pause } from "../../src/support/time/time.ts";
 import { Client, type Sent } from "../system/client.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate, platformContext } from "../system/isolate.ts";

@@ -1,6 +1,6 @@
 /** The work that each kind of object does for a call. */
 
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 
 export function createCounter(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS counter (id INTEGER PRIMARY KEY, total INTEGER NOT NULL)");

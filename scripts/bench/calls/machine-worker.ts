@@ -1,8 +1,8 @@
 /** Calls the counter as a state machine, through `raftGroup` and through a `ClusterClient`. */
 
 import { ClusterClient, exactlyOnce, raftGroup, readMembers, ReplicatedObject } from "../../../src/index.ts";
-import type { Env } from "../../../src/env.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { addOne, createCounter, totalOf } from "./counter.ts";
 import { metered } from "./meter.ts";

@@ -6,7 +6,7 @@ import { refuseRequestInMaintenance } from "../../cluster/access/maintenance.ts"
 import { ApiError } from "../../cluster/base/errors.ts";
 import { SentWrites } from "../../cluster/client/sent-writes.ts";
 import { showsEffect } from "../../cluster/base/answers.ts";
-import { type Env, systemGroup } from "../../env.ts";
+import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { memoryOf } from "../body/request-memory.ts";
 import { needsToken } from "../known-messages.ts";
 

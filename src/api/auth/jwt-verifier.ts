@@ -3,7 +3,7 @@
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from "jose";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { logAccess } from "../../cluster/base/log.ts";
-import { isObject } from "../../bytes/json.ts";
+import { isObject } from "../../support/json/json.ts";
 import { unauthorized } from "./caller.ts";
 import type * as library from "./jose.ts";
 

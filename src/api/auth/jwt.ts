@@ -11,7 +11,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import { logAccess } from "../../cluster/base/log.ts";
 import { digestOf } from "../../cluster/access/secret.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
-import { isObject } from "../../bytes/json.ts";
+import { isObject } from "../../support/json/json.ts";
 import { createVerifier, type JwtProvider } from "./jwt-verifier.ts";
 import { readRights, type Rights } from "./token-request.ts";
 

@@ -7,7 +7,7 @@
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
 import { firstAdminName } from "../../cluster/base/log.ts";
 import type { StoredToken, TokenRecord } from "../../cluster/system/tokens/token-store.ts";
-import { isIdentifier } from "../../env.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
 import { Fields } from "../body/json-fields.ts";
 import { quotaFields, rightsFields } from "../accepted.ts";

@@ -10,7 +10,7 @@
 import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
-import { smallBytes } from "../../support/memory.ts";
+import { smallBytes } from "../../support/memory/memory.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 

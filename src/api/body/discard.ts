@@ -1,6 +1,6 @@
 /** Reads the rest of a refused body, while the isolate has memory to wait for it. */
 
-import { isolate, requestBytesFor } from "../../support/memory.ts";
+import { isolate, requestBytesFor } from "../../support/memory/memory.ts";
 
 /** Cloudflare accepts no larger body, on any plan. */
 const maxDiscardedBytes = 500_000_000;

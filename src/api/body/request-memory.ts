@@ -23,9 +23,9 @@ import {
   requestBytes,
   requestBytesFor,
   type Share,
-} from "../../support/memory.ts";
-import type { MemoryUse } from "../../support/memory-pools.ts";
-import type { Slot } from "../../support/slots.ts";
+} from "../../support/memory/memory.ts";
+import type { MemoryUse } from "../../support/memory/memory-pools.ts";
+import type { Slot } from "../../support/memory/slots.ts";
 
 /** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
 export const bodyCopies = 4;

@@ -7,7 +7,7 @@
  */
 
 import { maxUntakenMs } from "../../protocol/stream.ts";
-import { isolate, smallBytes } from "../../support/memory.ts";
+import { isolate, smallBytes } from "../../support/memory/memory.ts";
 import { maxLagMs, minBytesPerMs, outOfMemory } from "./request-memory.ts";
 
 interface Message {

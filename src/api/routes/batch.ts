@@ -6,10 +6,10 @@
  * it, and the leader reads its messages (`streamed-commands.ts`).
  */
 
-import { objectBytes } from "../../bytes/json-limits.ts";
+import { objectBytes } from "../../support/json/json-limits.ts";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
-import { mapYielding } from "../../support/time.ts";
+import { mapYielding } from "../../support/time/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
 import { Batch, type BatchLine } from "../../cluster/store/batch.ts";

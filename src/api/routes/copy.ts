@@ -5,7 +5,7 @@
  * write, so each request handles one page, and returns a cursor for the next.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { nextPage } from "../../cluster/copy/copy.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
 import { companionPrefix, companionPrefixes } from "../../kv/companions.ts";

@@ -6,7 +6,7 @@ import { permitWhole } from "../../cluster/access/guard.ts";
 import { largeCallBytes, NodeDiagnosis } from "../../cluster/members/diagnosis.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { readNewestStatus } from "../../cluster/members/node-status.ts";
-import { tellsCallersApart } from "../../support/observed.ts";
+import { tellsCallersApart } from "../../support/platform/observed.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { jsonResponse } from "../respond.ts";

@@ -11,8 +11,8 @@
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
-import { Deadline, pause } from "../../support/time.ts";
-import { mapInLanes } from "../../support/lanes.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
+import { mapInLanes } from "../../support/memory/lanes.ts";
 import { callerOf } from "../auth/caller.ts";
 import {
   type GroupRequest,
@@ -39,7 +39,7 @@ import { countdown, defaultGroup, groupTarget, type Target } from "../../cluster
 import { systemTarget } from "../../cluster/store/store-target.ts";
 import type { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/system/tokens/token-store.ts";
-import { systemGroup } from "../../env.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import { idempotencyKeyOf } from "../headers.ts";
 import { readGroup } from "../members-request.ts";
 import { encodeCursor, keyBeforePage, pageLimit, Parameters } from "../parameters.ts";

@@ -1,6 +1,6 @@
 /** `/leases`: times to live that several keys share. */
 
-import { parseTtlMs } from "../../support/duration.ts";
+import { parseTtlMs } from "../../support/time/duration.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
 import { type LeaseId, noLease } from "../../kv/model.ts";

@@ -1,6 +1,6 @@
 /** `/limits`: rate limits that all regions share. */
 
-import { parseTtlMs } from "../../support/duration.ts";
+import { parseTtlMs } from "../../support/time/duration.ts";
 import { fittedName } from "../../client/base/limit-name.ts";
 import { LimitCall, resetLimit } from "../../cluster/coordination/rate-limit.ts";
 import { storedName } from "../../cluster/coordination/wait-queue.ts";

@@ -5,8 +5,8 @@
  * place, and if it is not admitted, waits for that with a second request.
  */
 
-import { parseDurationMs } from "../../support/duration.ts";
-import { concatenate } from "../../bytes/records.ts";
+import { parseDurationMs } from "../../support/time/duration.ts";
+import { concatenate } from "../../support/bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";

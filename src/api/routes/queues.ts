@@ -6,7 +6,7 @@
  * in their words (`QueueKind`), so they share the handlers that join, renew and leave.
  */
 
-import { parseDurationMs } from "../../support/duration.ts";
+import { parseDurationMs } from "../../support/time/duration.ts";
 import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import type { WaiterLease } from "../../cluster/coordination/place.ts";

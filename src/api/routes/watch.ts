@@ -5,7 +5,7 @@
  * the last id as `Last-Event-ID`, and the watch resumes after it.
  */
 
-import { parseDurationMs } from "../../support/duration.ts";
+import { parseDurationMs } from "../../support/time/duration.ts";
 import {
   type EventBatches,
   eventStreamResponse,

@@ -19,7 +19,7 @@
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { endedEarly } from "../../api/body/body.ts";
 import { ApiError, ignoring } from "../../cluster/base/errors.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import {
   type Backup,
   type Changes,
@@ -35,7 +35,7 @@ import {
   writeRenewalTimes,
 } from "./backup.ts";
 import { bucketFailed, callBucket, deleteUnlocked, listBucket, putText } from "../../cluster/base/bucket.ts";
-import { bucketAttempts, ignoringLock } from "../../support/bucket-calls.ts";
+import { bucketAttempts, ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";

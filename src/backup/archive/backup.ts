@@ -9,7 +9,7 @@
  * which stops while the group has no leader. The objects therefore record `lagMs`, how far the cluster time was behind.
  */
 
-import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
+import { decodeBase64Url, encodeBase64Url } from "../../support/bytes/base64.ts";
 
 /**
  * A copy of all keys at one revision, in parts that are exports of their own. Each part is written at once, and says in its

@@ -6,7 +6,7 @@
  * time, whose backups are not part of this one's history. The order of the backups tells the two apart.
  */
 
-import { type Env, nodesOf } from "../../env.ts";
+import { type Env, nodesOf } from "../../support/settings/env.ts";
 import { type Backup, lastOf } from "./backup.ts";
 
 /**

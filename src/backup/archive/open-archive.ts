@@ -12,7 +12,7 @@ import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { readLife, reconcile } from "../../cluster/system/groups/reconciliation.ts";
 import { defaultGroup, type Target } from "../../cluster/access/target.ts";
-import { systemGroup } from "../../env.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import { Archive, type Owner } from "./archive.ts";
 
 /**

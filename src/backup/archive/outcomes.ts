@@ -2,7 +2,7 @@
 
 import { askMonitor } from "../../cluster/base/monitor.ts";
 import { maxStatusMs } from "../../cluster/members/node-status.ts";
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 
 export interface BackupNote {
   /** When the bucket was last known to have the present state of the group with this epoch. */

@@ -7,12 +7,12 @@
  * decides it. If either side has no time, the checksums of all keys are compared.
  */
 
-import { compareBytes } from "../../bytes/compare.ts";
+import { compareBytes } from "../../support/bytes/compare.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError, ignoring, returning } from "../../cluster/base/errors.ts";
 import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
 import type { Target } from "../../cluster/access/target.ts";
-import { RowHash } from "../../sql/row-hash.ts";
+import { RowHash } from "../../support/sql/row-hash.ts";
 import type { Archive } from "./archive.ts";
 import { type Backup, lastOf, type Moment } from "./backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";

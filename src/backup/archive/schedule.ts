@@ -8,7 +8,7 @@
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ignoringLock } from "../../support/bucket-calls.ts";
+import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { ApiError, groupDeleted, hasCode, ignoring } from "../../cluster/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "./outcomes.ts";
@@ -16,7 +16,7 @@ import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { type Ask, foundIn } from "../../cluster/base/answers.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import { deploymentTarget, storeTarget } from "../../cluster/store/store-target.ts";
-import { type Env, systemGroup } from "../../env.ts";
+import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";

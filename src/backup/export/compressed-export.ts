@@ -4,7 +4,7 @@
  */
 
 import type { Revisions } from "../../kv/model.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import type { Entry } from "../format/entry.ts";
 import { archiveFormat, type ExportHeader, ExportWriter } from "../format/export-writer.ts";
 

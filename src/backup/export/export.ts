@@ -17,7 +17,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Target } from "../../cluster/access/target.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { type Entry, entryOf, type Lifetime } from "../format/entry.ts";
 import { type ExportHeader, ExportWriter } from "../format/export-writer.ts";
 import { errorJson } from "../../api/advice.ts";

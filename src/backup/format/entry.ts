@@ -8,10 +8,10 @@
 
 import { Fields } from "../../api/body/json-fields.ts";
 import type { Refuse } from "../../api/parse.ts";
-import { encodeBase64 } from "../../bytes/base64.ts";
-import { ByteWriter, utf8Bytes } from "../../bytes/records.ts";
-import { parseForJson, writeExactJson } from "../../bytes/exact-json.ts";
-import { repeatedName } from "../../bytes/repeated-name.ts";
+import { encodeBase64 } from "../../support/bytes/base64.ts";
+import { ByteWriter, utf8Bytes } from "../../support/bytes/records.ts";
+import { parseForJson, writeExactJson } from "../../support/json/exact-json.ts";
+import { repeatedName } from "../../support/json/repeated-name.ts";
 import { keyJson, parseMetadata, valueJson } from "../../kv/item-json.ts";
 import {
   isHeaderText,
@@ -23,7 +23,7 @@ import {
 } from "../../kv/limits.ts";
 import { type Item, type LeaseId, noLease, type Revisions } from "../../kv/model.ts";
 import type { LeaseTerms } from "../../kv/query-model.ts";
-import { Checksum } from "../../bytes/checksum.ts";
+import { Checksum } from "../../support/bytes/checksum.ts";
 
 /** The TTL that a lease was granted with, and its expiry. */
 export type Terms = Omit<LeaseTerms, "isOwn">;

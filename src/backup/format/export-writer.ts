@@ -5,7 +5,7 @@
  * a last line with their count and checksums. Without that last line, a reader knows that the file is cut short.
  */
 
-import { Checksum } from "../../bytes/checksum.ts";
+import { Checksum } from "../../support/bytes/checksum.ts";
 import { prefixJson } from "../../kv/item-json.ts";
 import type { Revisions } from "../../kv/model.ts";
 import { ContentChecksum, type Entry, entryLine, hexOf } from "./entry.ts";

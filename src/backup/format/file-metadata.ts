@@ -7,9 +7,9 @@
  */
 
 import { decodedChunks } from "../../api/body/body-text.ts";
-import { concatenate } from "../../bytes/records.ts";
-import { Checksum } from "../../bytes/checksum.ts";
-import { isObject, parseJson } from "../../bytes/json.ts";
+import { concatenate } from "../../support/bytes/records.ts";
+import { Checksum } from "../../support/bytes/checksum.ts";
+import { isObject, parseJson } from "../../support/json/json.ts";
 import { type Progress, readProgress, writeChanges, writeProgress, writeRenewalTimes } from "../archive/backup.ts";
 import { partBytes } from "../export/compressed-export.ts";
 import { DumpReader } from "./dump.ts";

@@ -5,7 +5,7 @@
  * line. `Values` is for one large JSON list or object, as other stores' tools write it.
  */
 
-import { JsonSplitter, type Nesting } from "../../bytes/json-splitter.ts";
+import { JsonSplitter, type Nesting } from "../../support/json/json-splitter.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 
 /** A line or a value, with its number from 1 on. */

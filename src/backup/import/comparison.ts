@@ -7,7 +7,7 @@
  * different only if it is too short.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { ApiError, ignoring } from "../../cluster/base/errors.ts";
 import { readLeases } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
@@ -15,7 +15,7 @@ import { maxGetKeys } from "../../kv/limits.ts";
 import { type Item, noLease } from "../../kv/model.ts";
 import { isPrivate } from "../../kv/private-keys.ts";
 import type { LeaseTerms } from "../../kv/query-model.ts";
-import { RowHash } from "../../sql/row-hash.ts";
+import { RowHash } from "../../support/sql/row-hash.ts";
 import { splitByCount } from "../../support/split.ts";
 import { type Entry, entryOf } from "../format/entry.ts";
 import { ReadBack } from "./read-back.ts";

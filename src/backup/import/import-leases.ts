@@ -6,7 +6,7 @@
  * together. A key with a TTL of its own needs nothing here, because its put has the TTL.
  */
 
-import { sha256 } from "../../bytes/digest.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
 import { permitReads } from "../../cluster/access/guard.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError, returning } from "../../cluster/base/errors.ts";

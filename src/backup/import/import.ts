@@ -9,9 +9,9 @@
  * dump. A repeated import first asks which chunks the store remembers, and writes only the others.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { sha256 } from "../../bytes/digest.ts";
-import { ByteWriter } from "../../bytes/records.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { ByteWriter } from "../../support/bytes/records.ts";
 import type { ClusterClient, NodeAnswer } from "../../cluster/client/cluster-client.ts";
 import { covers } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
@@ -24,7 +24,7 @@ import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../../kv/limit
 import type { CommandResult, Compare, Operation, OperationResult } from "../../kv/model.ts";
 import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { movedKey } from "../../kv/companions.ts";
 import { isCarried, rulesOf } from "../../kv/private-keys.ts";
 import type { DumpedEntry } from "../format/dump.ts";

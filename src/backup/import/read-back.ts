@@ -6,12 +6,12 @@
  * revisions of the compared keys here, and checks at the end that the keys still have them.
  */
 
-import { compareBytes } from "../../bytes/compare.ts";
+import { compareBytes } from "../../support/bytes/compare.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Item } from "../../kv/model.ts";
 import { listQuery } from "../../kv/operations.ts";
-import { RowHash } from "../../sql/row-hash.ts";
+import { RowHash } from "../../support/sql/row-hash.ts";
 
 /** Keys that were compared together. */
 interface Part {

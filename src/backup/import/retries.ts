@@ -7,7 +7,7 @@
 
 import type { NodeAnswer } from "../../cluster/client/cluster-client.ts";
 import { ApiError, notUnderstood } from "../../cluster/base/errors.ts";
-import { Backoff, Deadline } from "../../support/time.ts";
+import { Backoff, Deadline } from "../../support/time/time.ts";
 
 /** The attempts end after this long without a success. An election around the world takes half a minute. */
 const patienceMs = 60_000;

@@ -10,7 +10,7 @@
  * revision at which the first one began, here 140, and none deletes a key that was written after it.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";

@@ -10,7 +10,7 @@ import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ApiError, returning } from "../../cluster/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { plural } from "../../support/format.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
 import { otherBackupText } from "../archive/archive.ts";
 import { isOfOtherDeployment } from "../archive/deployment.ts";
 import { isOfLostGroup } from "../archive/own-state.ts";

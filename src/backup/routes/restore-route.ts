@@ -16,7 +16,7 @@ import { jsonResponse } from "../../api/respond.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
 import { storeTarget } from "../../cluster/store/store-target.ts";
-import { systemGroup } from "../../env.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import { forRestore } from "../restore/closure.ts";
 import { maxImportKeyLength } from "../import/import.ts";
 import { executeRestore } from "../restore/execute.ts";

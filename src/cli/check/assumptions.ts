@@ -43,7 +43,7 @@ export function assessTimers({ probes }: NodeSurvey): Outcome {
 }
 
 /**
- * The library uses some undocumented behaviours of the runtime, which `src/support/observed.ts` lists. These are the
+ * The library uses some undocumented behaviours of the runtime, which `src/support/platform/observed.ts` lists. These are the
  * messages for a probe that finds one of them changed. Each says what the change costs.
  */
 const runtimeChanges = {

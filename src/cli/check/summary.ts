@@ -1,6 +1,6 @@
 /** The texts and tables that the terminal output and the HTML report of `raftctl check` have in common. */
 
-import { prices } from "../../support/prices.ts";
+import { prices } from "../../support/platform/prices.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import type { CheckReport, VerdictStatus } from "./verdict.ts";
 import { maxCallsPerSecond } from "./workload.ts";

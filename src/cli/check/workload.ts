@@ -11,7 +11,7 @@ import { type RaftClient, RaftError } from "../../client/index.ts";
 import type { Operation } from "../../linearizability/history.ts";
 import type { KeyValueAnswer, KeyValueCall } from "../../linearizability/key-value-call.ts";
 import type { LockAnswer, LockCall } from "../../linearizability/lock-model.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { messageOf } from "../exit.ts";
 import type { Scratch } from "./scratch.ts";
 

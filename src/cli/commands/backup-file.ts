@@ -7,7 +7,7 @@
  */
 
 import { companionPrefixes } from "../../kv/companions.ts";
-import { Checksum } from "../../bytes/checksum.ts";
+import { Checksum } from "../../support/bytes/checksum.ts";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";

@@ -17,7 +17,7 @@ import {
   type ServerUnaryCall,
   type StatusObject,
 } from "@grpc/grpc-js";
-import { encodeHex } from "../../bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { CallQueue } from "./call-queue.ts";
 import { createAcceptor } from "./connections.ts";

@@ -1,6 +1,6 @@
 /** The interface through which the gRPC proxy sends requests to the store, whatever carries them. */
 
-import { isObject } from "../../bytes/json.ts";
+import { isObject } from "../../support/json/json.ts";
 import { connectionLost, grpcCode, GrpcError } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
 

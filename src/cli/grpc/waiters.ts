@@ -11,7 +11,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { type CallQueue, maxSlotMs } from "./call-queue.ts";
 import { connectionLost, grpcCode, hasCode } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";

@@ -8,7 +8,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { nodeCompatDates, nodeCompatSetting, oldestForClasses } from "../../support/class-requirements.ts";
+import { nodeCompatDates, nodeCompatSetting, oldestForClasses } from "../../support/platform/class-requirements.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { dependenciesOf, findPackage, foldersAround, packageManagerOf, readManifest } from "./origin.ts";
 import { manual } from "./plan.ts";

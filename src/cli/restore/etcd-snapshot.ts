@@ -6,7 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { compareBytes } from "../../bytes/compare.ts";
+import { compareBytes } from "../../support/bytes/compare.ts";
 import type { Entry, Lifetime } from "../../backup/format/entry.ts";
 import { etcdSource, exportFormat, ExportWriter } from "../../backup/format/export-writer.ts";
 import type { Revisions } from "../../kv/model.ts";

@@ -1,6 +1,6 @@
 /** Sends requests to Cloudflare's REST API within its rate limits. */
 
-import { backoffMs } from "../../support/backoff.ts";
+import { backoffMs } from "../../support/time/backoff.ts";
 import { warnOfPlainText } from "../../client/base/arguments.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { networkFailure } from "../network/failure.ts";

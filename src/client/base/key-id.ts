@@ -5,7 +5,7 @@
  * identify each key by its `KeyId`.
  */
 
-import { decodeHex, encodeHex } from "../../bytes/hex.ts";
+import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { checkArguments } from "./arguments.ts";
 import { bytesOf } from "./bytes.ts";
 import type { Bytes, ListOptions } from "./types.ts";

@@ -1,6 +1,6 @@
 /** Fits the name of a rate limit into a URL and a key, by one rule for this client and the server. */
 
-import { encodeHex } from "../../bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import { textOf, utf8 } from "./bytes.ts";
 
 /**

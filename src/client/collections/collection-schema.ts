@@ -9,7 +9,7 @@
  * "misread" otherwise.
  */
 
-import { pathText } from "../../bytes/json-loss.ts";
+import { pathText } from "../../support/json/json-loss.ts";
 import { copyOf, differences, fieldAt, isEqual, lossyText, type Path, withFields } from "./collection-paths.ts";
 import { RaftError } from "../base/errors.ts";
 import type { ClientEntry } from "../base/types.ts";

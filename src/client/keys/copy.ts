@@ -1,6 +1,6 @@
 /** Copies and moves keys, a page at a time. */
 
-import { encodeBase64 } from "../../bytes/base64.ts";
+import { encodeBase64 } from "../../support/bytes/base64.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, refuse, writeOptions } from "../base/arguments.ts";
 import { bytesOf } from "../base/bytes.ts";

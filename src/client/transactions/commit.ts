@@ -1,6 +1,6 @@
 /** Sends the commits of transactions and updates until their outcome is known. */
 
-import { backoffMs } from "../../support/backoff.ts";
+import { backoffMs } from "../../support/time/backoff.ts";
 import type { Api } from "../transport/api.ts";
 import { endedError, isTransient, RaftError, withEarlier } from "../base/errors.ts";
 import { type CallOptions, withAmbiguity } from "../transport/http.ts";

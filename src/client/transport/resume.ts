@@ -1,6 +1,6 @@
 /** Reads a stream of messages, and reconnects after each temporary failure. */
 
-import { backoffMs } from "../../support/backoff.ts";
+import { backoffMs } from "../../support/time/backoff.ts";
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
 import { endedError, isOfAccount, isTransient, RaftError } from "../base/errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";

@@ -5,7 +5,7 @@
  * because a visitor must not be able to ask for the history.
  */
 
-import { encodeBase64 } from "../../bytes/base64.ts";
+import { encodeBase64 } from "../../support/bytes/base64.ts";
 import { invalid, refuse } from "../base/arguments.ts";
 import { missing, missingValueIn } from "../base/missing-values.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";

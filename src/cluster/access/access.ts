@@ -8,8 +8,8 @@
  * long requests check it again.
  */
 
-import { encodeBase64Url } from "../../bytes/base64.ts";
-import { systemGroup } from "../../env.ts";
+import { encodeBase64Url } from "../../support/bytes/base64.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import { companionPrefix } from "../../kv/companions.ts";
 import { maxQuotaPrefixes } from "../../kv/limits.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
@@ -18,7 +18,7 @@ import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";
 import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/key-text.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
-import type { Slot, Slots } from "../../support/slots.ts";
+import type { Slot, Slots } from "../../support/memory/slots.ts";
 import { ApiError, groupDeleted } from "../base/errors.ts";
 import { logAccess } from "../base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";

@@ -5,7 +5,7 @@
  * With `"all"`, replicated objects are closed too.
  */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { ApiError } from "../base/errors.ts";
 
 type Variables = Pick<Env, "RAFT_MAINTENANCE">;

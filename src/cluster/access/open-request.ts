@@ -1,6 +1,6 @@
 /** Counts a request among the open ones while no route does, such as during its authorization. */
 
-import { isolate, requestBytesFor } from "../../support/memory.ts";
+import { isolate, requestBytesFor } from "../../support/memory/memory.ts";
 import { ApiError } from "../base/errors.ts";
 
 /**

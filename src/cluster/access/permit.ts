@@ -2,8 +2,8 @@
 
 import { withOrigin } from "../../kv/command-codec.ts";
 import { fitsSessionId } from "../../kv/session-id.ts";
-import { withShare } from "../../support/memory.ts";
-import { Deadline } from "../../support/time.ts";
+import { withShare } from "../../support/memory/memory.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { ApiError } from "../base/errors.ts";
 import { failureMessages } from "../routing/refusals.ts";
 import type { NodeAnswer } from "../routing/transport/node-call.ts";

@@ -2,7 +2,7 @@
 
 import type { KeyBounds } from "../../kv/model.ts";
 import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/key-text.ts";
-import type { Shared } from "../../support/slots.ts";
+import type { Shared } from "../../support/memory/slots.ts";
 
 /** Ranges of keys, which may overlap and have any order. */
 export type Ranges = readonly KeyRange[];

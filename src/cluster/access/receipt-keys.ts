@@ -9,8 +9,8 @@
  * key then gets an empty marker. 0.5.0 has stored every receipt at the shared key.
  */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { maxContentTypeLength } from "../../kv/limits.ts";
 import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";

@@ -1,7 +1,7 @@
 /** Draws and reads tokens: `dr_`, an id that finds the record, and a secret of which only a digest is stored. */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
 
 export interface ReadToken {
   readonly id: string;

@@ -4,12 +4,12 @@
  * A target also carries what belongs to one request, such as the caller's rights and the writes that it has sent.
  */
 
-import { type Env, isIdentifier, readMembers } from "../../env.ts";
-import { ownText } from "../../support/own-text.ts";
+import { type Env, isIdentifier, readMembers } from "../../support/settings/env.ts";
+import { ownText } from "../../support/memory/own-text.ts";
 import type { LibraryMachine, MemberSpecification } from "../../protocol/calls.ts";
 import { ApiError } from "../base/errors.ts";
-import type { AnswerHolder } from "../../support/memory.ts";
-import { Deadline } from "../../support/time.ts";
+import type { AnswerHolder } from "../../support/memory/memory.ts";
+import { Deadline } from "../../support/time/time.ts";
 import type { KeepAlive, NodeAnswer } from "../routing/transport/node-call.ts";
 import type { SentWrites } from "../client/sent-writes.ts";
 

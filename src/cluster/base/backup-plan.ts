@@ -1,8 +1,8 @@
 /** Reads which groups and classes the Worker's triggers back up, and for how long. */
 
-import { listOf, readFields } from "../../settings/fields.ts";
+import { listOf, readFields } from "../../support/settings/fields.ts";
 import { ApiError } from "./errors.ts";
-import { type Env, isIdentifier } from "../../env.ts";
+import { type Env, isIdentifier } from "../../support/settings/env.ts";
 
 export interface BackupPlan {
   /** Names and patterns, as `groupsNamed` expands them. */

@@ -9,7 +9,7 @@ import {
   retryBucket,
   tooFrequent,
   writeText,
-} from "../../support/bucket-calls.ts";
+} from "../../support/platform/bucket-calls.ts";
 import { logAccess } from "./log.ts";
 
 /** Like `retryBucket`, but throws `unavailable`. */

@@ -9,8 +9,8 @@
  * even if it had no effect, because a second run would come after the later lines.
  */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { sha256 } from "../../bytes/digest.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import type { Command, CommandBody, CommandResult, TxnOperation } from "../../kv/model.ts";
 

@@ -6,11 +6,11 @@
  * is the registry of its groups.
  */
 
-import { type Env, inJurisdiction, readMembers } from "../../env.ts";
+import { type Env, inJurisdiction, readMembers } from "../../support/settings/env.ts";
 import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";
 import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
 import type { RegistryCall } from "../../protocol/registry.ts";
-import { withTimeout } from "../../support/time.ts";
+import { withTimeout } from "../../support/time/time.ts";
 
 const defaultTimeoutMs = 2000;
 

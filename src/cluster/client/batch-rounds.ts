@@ -5,11 +5,11 @@
  * some have results and others must be sent again. A round is one call with the commands that still have no result.
  */
 
-import { encodeParts } from "../../bytes/parts.ts";
-import { unlessMalformed } from "../../bytes/records.ts";
+import { encodeParts } from "../../support/bytes/parts.ts";
+import { unlessMalformed } from "../../support/bytes/records.ts";
 import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type CallOutcome, internalPath, maxAttemptMs } from "../../protocol/calls.ts";
-import { Backoff, Deadline } from "../../support/time.ts";
+import { Backoff, Deadline } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { ApiError, notUnderstood } from "../base/errors.ts";
 import { askLeader } from "../routing/leader-search.ts";

@@ -1,6 +1,6 @@
 /** Reaches the groups behind any binding, with one `ClusterClient` for each binding of the isolate. */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import type { Target } from "../access/target.ts";
 import { ClusterClient } from "./cluster-client.ts";
 

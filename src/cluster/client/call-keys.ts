@@ -4,8 +4,8 @@
  * The group keeps the first result under a hash of the key, together with a hash of what was sent.
  */
 
-import { sha256 } from "../../bytes/digest.ts";
-import { writesNextFormats } from "../../bytes/next-formats.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { writesNextFormats } from "../../support/bytes/next-formats.ts";
 import { ApiError } from "../base/errors.ts";
 
 /** The length of an id, and of a fingerprint. */

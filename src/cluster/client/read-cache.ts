@@ -1,6 +1,6 @@
 /** Keeps the answers of reads in the isolate, within a limit of bytes. */
 
-import { isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory/memory.ts";
 import type { NodeAnswer } from "../routing/transport/node-call.ts";
 
 export interface CachedRead {

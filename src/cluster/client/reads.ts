@@ -1,7 +1,7 @@
 /** Sends reads that nodes other than the leader can serve. */
 
 import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { countdown, type Target } from "../access/target.ts";
 import { ApiError } from "../base/errors.ts";
 import { askLeader, LeaderSearch } from "../routing/leader-search.ts";

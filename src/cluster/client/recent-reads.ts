@@ -9,10 +9,10 @@
  * gets half of the age, and the cache the other half.
  */
 
-import { encodeBase64Url } from "../../bytes/base64.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
-import { mayRememberData } from "../../support/known-data.ts";
-import { Deadline } from "../../support/time.ts";
+import { encodeBase64Url } from "../../support/bytes/base64.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
+import { mayRememberData } from "../../support/platform/known-data.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { countdown, type Target, within } from "../access/target.ts";
 import type { NodeClient } from "../routing/node-client.ts";
 import { QuorumRead } from "../routing/quorum-read.ts";

@@ -6,7 +6,7 @@
  * API passes every error through `qualify`, which marks it as ambiguous.
  */
 
-import { unlessMalformed } from "../../bytes/records.ts";
+import { unlessMalformed } from "../../support/bytes/records.ts";
 import { decodeOutcomes } from "../../protocol/batch.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";

@@ -7,7 +7,7 @@
 
 import { newWaiterId } from "../../kv/waiter-id.ts";
 import type { LeaseId } from "../../kv/model.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import type { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";

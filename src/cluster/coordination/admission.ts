@@ -5,11 +5,11 @@
  * knows first that the lock is free.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import type { KeySpan } from "../../kv/model.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
 import { oneKey } from "../../kv/operations.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { ApiError, ignoring } from "../base/errors.ts";
 import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";

@@ -9,8 +9,8 @@
 import type { LimitCommand, LimitUse, LimitWindow } from "../../kv/model.ts";
 import { costOf } from "../../kv/rate-window.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
-import { KnownData } from "../../support/known-data.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
+import { KnownData } from "../../support/platform/known-data.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 
 export interface SeenWindow {

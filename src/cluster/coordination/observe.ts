@@ -1,10 +1,10 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import type { Item } from "../../kv/model.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
-import { answerCopies, isolate } from "../../support/memory.ts";
-import { pause } from "../../support/time.ts";
+import { answerCopies, isolate } from "../../support/memory/memory.ts";
+import { pause } from "../../support/time/time.ts";
 import { ApiError, hasCode } from "../base/errors.ts";
 import { memoryOfEvents } from "../watch/event-memory.ts";
 import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";

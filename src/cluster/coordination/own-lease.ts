@@ -10,8 +10,8 @@
  */
 
 import { waiterMarginMs } from "../../kv/limits.ts";
-import { isolate } from "../../support/memory.ts";
-import { Deadline } from "../../support/time.ts";
+import { isolate } from "../../support/memory/memory.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { authorized } from "../access/access.ts";
 import { hasCode } from "../base/errors.ts";
 import type { WaitQueue } from "./wait-queue.ts";

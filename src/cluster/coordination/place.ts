@@ -9,12 +9,12 @@
  * of an existing one, so an admitted place stays admitted.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import type { Compare, LeaseId, Operation, TxnOperation } from "../../kv/model.ts";
 import { keyHas, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
-import type { Slot } from "../../support/slots.ts";
-import { pause } from "../../support/time.ts";
+import type { Slot } from "../../support/memory/slots.ts";
+import { pause } from "../../support/time/time.ts";
 import { ApiError, hasCode, notUnderstood } from "../base/errors.ts";
 import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
 import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome } from "../store/store.ts";

@@ -6,7 +6,7 @@
  * can't be taken back, so without its result it would run again after the maintenance.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { type LeaseId, noLease, type TxnOperation } from "../../kv/model.ts";
 import { privateKindOf } from "../../kv/private-keys.ts";
 import { ignoring } from "../base/errors.ts";

@@ -11,7 +11,7 @@ import { maxGetKeys } from "../../kv/limits.ts";
 import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { splitByCount } from "../../support/split.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { ApiError, ignoring, returning } from "../base/errors.ts";
 import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../base/idempotency.ts";

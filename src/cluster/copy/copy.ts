@@ -5,10 +5,10 @@
  * run again under the new one.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { companionPrefix, companionRoots, isCompanionPrefix } from "../../kv/companions.ts";
 import { listQuery } from "../../kv/operations.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { ApiError, returning } from "../base/errors.ts";
 import type { IdempotencyKey } from "../base/idempotency.ts";
 import { StoreClient, type StoreOutcome } from "../store/store.ts";

@@ -1,6 +1,6 @@
 /** Puts back the value that a key had at an earlier revision. */
 
-import { systemGroup } from "../../env.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import { maxValueBytes } from "../../kv/limits.ts";
 import {
   type Compare,
@@ -12,7 +12,7 @@ import {
 } from "../../kv/model.ts";
 import { conditional, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { refuseFillingWrite } from "./source-history.ts";
 import { ApiError, inDoubt, returning } from "../base/errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "../base/idempotency.ts";

@@ -10,10 +10,10 @@
  */
 
 import { defaultGroup } from "../access/target.ts";
-import { placementError } from "../../env.ts";
+import { placementError } from "../../support/settings/env.ts";
 import type { NodeStatus, Refusal } from "../../protocol/calls.ts";
 import type { GroupMarks } from "../../protocol/membership.ts";
-import { awaitUpTo } from "../../support/time.ts";
+import { awaitUpTo } from "../../support/time/time.ts";
 import { bucketIsSilent, findObstacle, type Clearance, type Surroundings, unfinishedRestore } from "./obstacles.ts";
 
 export interface GatedStore extends Surroundings {

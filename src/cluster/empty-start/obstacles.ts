@@ -16,12 +16,12 @@ import { ClusterClient } from "../client/cluster-client.ts";
 import { directoryKey } from "../system/groups/known-groups.ts";
 import { GroupDirectory } from "../system/groups/directory.ts";
 import { readAccessSettings } from "../access/access-settings.ts";
-import { type Env, systemGroup } from "../../env.ts";
+import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { internalPath, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
 import { readStatus } from "../../protocol/read-status.ts";
-import { awaitUpTo } from "../../support/time.ts";
+import { awaitUpTo } from "../../support/time/time.ts";
 import { listBucket } from "../base/bucket.ts";
 
 export interface Surroundings {

@@ -5,10 +5,10 @@
  * later, so that a brief election raises no alert.
  */
 
-import { type Env, hasStore } from "../../env.ts";
-import { readTiming } from "../../settings/timing.ts";
-import { maxSurveyBytes, type Share, withShare } from "../../support/memory.ts";
-import { Backoff, pause, withTimeout } from "../../support/time.ts";
+import { type Env, hasStore } from "../../support/settings/env.ts";
+import { readTiming } from "../../support/settings/timing.ts";
+import { maxSurveyBytes, type Share, withShare } from "../../support/memory/memory.ts";
+import { Backoff, pause, withTimeout } from "../../support/time/time.ts";
 import { logAccess } from "../base/log.ts";
 import { ClusterClient } from "../client/cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";

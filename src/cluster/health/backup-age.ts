@@ -2,7 +2,7 @@
 
 import type { BackupNote } from "../../backup/archive/outcomes.ts";
 import { groupsNamed } from "../../client/base/partition-name.ts";
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";

@@ -6,7 +6,7 @@
  * without that binding has the entries in its bucket. `RAFT_CLASSES` replaces both.
  */
 
-import { type Env, hasStore, inJurisdiction, readClasses, readMembers } from "../../env.ts";
+import { type Env, hasStore, inJurisdiction, readClasses, readMembers } from "../../support/settings/env.ts";
 import { type GroupKind, objectName } from "../../protocol/calls.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
 import type { ClassDescription } from "../../protocol/registry.ts";

@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from "../../protocol/calls.ts";
 import { monthStartMs, type NodeUsage } from "../../protocol/monitor.ts";
-import { prices } from "../../support/prices.ts";
+import { prices } from "../../support/platform/prices.ts";
 
 export type GroupUsage = readonly (NodeUsage & { readonly bytes: number })[];
 

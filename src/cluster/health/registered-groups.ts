@@ -5,7 +5,7 @@
  * with the number of groups, and it calls no group that is well. docs/internals/health.md has the design.
  */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import type { GroupKind } from "../../protocol/calls.ts";
 import {
   type CheckResult,
@@ -16,7 +16,7 @@ import {
   startSteps,
 } from "../../protocol/registry.ts";
 import { formatDuration, plural } from "../../support/format.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { groupTarget } from "../access/target.ts";
 import { askMonitor, callMonitor } from "../base/monitor.ts";
 import { ClusterClient } from "../client/cluster-client.ts";

@@ -1,6 +1,6 @@
 /** The parts that the surveys of the store's directory and of the registries share. */
 
-import { Deadline, pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { ignoring } from "../base/errors.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";

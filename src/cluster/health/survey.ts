@@ -10,14 +10,14 @@
  * enough, unless the caller wants a fresh one.
  */
 
-import { type Env, isIdentifier, systemGroup } from "../../env.ts";
+import { type Env, isIdentifier, systemGroup } from "../../support/settings/env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { internalPath } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError, returning } from "../base/errors.ts";
 import { directoryKey } from "../system/groups/known-groups.ts";

@@ -1,7 +1,7 @@
 /** Finds the nodes that respond to clients, but not to their leader. */
 
 import type { NodeStatus } from "../../protocol/calls.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { type GroupReport, idsOf, isMajority, reportGroup } from "../members/node-status.ts";

@@ -1,9 +1,9 @@
 /** Calls all members of a group, for a report or to look one up. */
 
-import { isIdentifier } from "../../env.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
-import { withShare } from "../../support/memory.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { withShare } from "../../support/memory/memory.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
 import { ApiError, type ErrorCode } from "../base/errors.ts";
 import { isVoter, walkMembers } from "../routing/health/member-walk.ts";
 import { type NodeAttempt, type NodeClient, statusCall } from "../routing/node-client.ts";

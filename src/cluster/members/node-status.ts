@@ -5,10 +5,10 @@
  * what each node says, also while there is no leader.
  */
 
-import { isLaterFormat } from "../../bytes/later-format.ts";
+import { isLaterFormat } from "../../support/bytes/later-format.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { isStartFailure } from "../../protocol/start-failure.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { groupDeleted } from "../base/errors.ts";
 import { type CallResult, type GroupStatus, type NodeCall, statusIn } from "../routing/transport/node-call.ts";

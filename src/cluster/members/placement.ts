@@ -9,7 +9,7 @@ import {
   regionConflict,
   type RequestedChange,
 } from "../../protocol/membership.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError, ignoring, withPeriod } from "../base/errors.ts";
 import { statusIn } from "../routing/transport/node-call.ts";

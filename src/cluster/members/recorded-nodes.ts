@@ -1,8 +1,8 @@
 /** Finds every node that may have a group's data, from the members and from the record of members beside them. */
 
-import { identifiersIn } from "../../env.ts";
+import { identifiersIn } from "../../support/settings/env.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { epochOf, type EpochRequest, memberRecord } from "../../protocol/membership.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ignoring } from "../base/errors.ts";

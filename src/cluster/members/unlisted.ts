@@ -9,7 +9,7 @@
  */
 
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import {
   type DeletedRefusal,
   epochOf,

@@ -6,10 +6,10 @@
  * under the name of the binding, where the others find it.
  */
 
-import { type Env, isNamespace, localObjectBinding } from "../../env.ts";
+import { type Env, isNamespace, localObjectBinding } from "../../support/settings/env.ts";
 import { plansClass } from "../base/backup-plan.ts";
 import { listBucket, putText } from "../base/bucket.ts";
-import { ignoringLock } from "../../support/bucket-calls.ts";
+import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { Registry } from "./registry.ts";
 import { objectsFolder } from "../../node/registry/entries.ts";
 

@@ -1,7 +1,7 @@
 /** The registry of a class or a state machine as backups, restores and reports use it: with its lists, failures and runs. */
 
 import { bucketFailed, listBucket, putText } from "../base/bucket.ts";
-import { ignoringLock } from "../../support/bucket-calls.ts";
+import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import {
   encodeName,
   type Notice,

@@ -8,7 +8,7 @@
  */
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import {
   epochOf,
   memberRecord,
@@ -16,7 +16,7 @@ import {
   type RecoverRequest,
   recoveryConfirmation,
 } from "../../protocol/membership.ts";
-import { awaitUpTo, Backoff } from "../../support/time.ts";
+import { awaitUpTo, Backoff } from "../../support/time/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";
 import { readRecord } from "../members/recorded-nodes.ts";

@@ -14,7 +14,7 @@ import {
   type SkippedEntries,
   type SkipRequest,
 } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";
 import { noAnswer } from "../members/all-members.ts";

@@ -12,8 +12,8 @@ import {
   repeatReportMs,
   reportPausesMs,
 } from "../../protocol/registry.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
-import { pause } from "../../support/time.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
+import { pause } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { ApiError } from "../base/errors.ts";
 import type { AskMonitor } from "./request-log.ts";

@@ -8,7 +8,7 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import { memberRecord } from "../../protocol/membership.ts";
-import { isolate, type Share } from "../../support/memory.ts";
+import { isolate, type Share } from "../../support/memory/memory.ts";
 import type { NodeCall } from "./transport/node-call.ts";
 
 const openCallBytes = 8 * 1024;

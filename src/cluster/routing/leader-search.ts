@@ -12,7 +12,7 @@
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { isOwnLimit } from "../../protocol/platform-refusals.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { askForLeader } from "./health/discovery.ts";
 import { maxSilenceMs } from "./health/node-health.ts";

@@ -11,7 +11,7 @@
  */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { promptMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
 import { confirmLeader, type LeaderSearch } from "./leader-search.ts";

@@ -7,10 +7,10 @@
  * and groups with more than five voters.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../protocol/quorum-read.ts";
-import { routesWith } from "../../settings/timing.ts";
+import { routesWith } from "../../support/settings/timing.ts";
 import type { Target } from "../access/target.ts";
 import { isVoter, walkMembers } from "./health/member-walk.ts";
 import { maySearch } from "./inquiries.ts";

@@ -15,7 +15,7 @@ import {
   type Troubles,
 } from "../../protocol/monitor.ts";
 import type { RegistryCall } from "../../protocol/registry.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { logAccess } from "../base/log.ts";
 import { ApiError, type ErrorCode } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";

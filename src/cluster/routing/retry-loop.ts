@@ -6,7 +6,7 @@
  * take effect. docs/internals/retries.md gives an overview.
  */
 
-import { systemGroup } from "../../env.ts";
+import { systemGroup } from "../../support/settings/env.ts";
 import {
   type Attempt,
   type Consistency,
@@ -16,8 +16,8 @@ import {
   type ReadBounds,
 } from "../../protocol/calls.ts";
 import type { RequestLine } from "../../protocol/monitor.ts";
-import { routesWith } from "../../settings/timing.ts";
-import { Backoff, Deadline, pause } from "../../support/time.ts";
+import { routesWith } from "../../support/settings/timing.ts";
+import { Backoff, Deadline, pause } from "../../support/time/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded } from "../base/errors.ts";
 import type { Target } from "../access/target.ts";
 import { failingEntryError } from "./failing-entry.ts";

@@ -7,10 +7,10 @@
  */
 
 import { isStartFailure } from "../../protocol/start-failure.ts";
-import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
+import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../support/bytes/later-format.ts";
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
-import { isSettingError } from "../../settings/setting-error.ts";
+import { isSettingError } from "../../support/settings/setting-error.ts";
 import { withPeriod } from "../base/errors.ts";
 import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";

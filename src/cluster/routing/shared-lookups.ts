@@ -1,6 +1,6 @@
 /** Keeps the concurrent requests of a new isolate from reading the same thing in the system group. */
 
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { Waiters } from "./waiters.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** Lets calls wait for something that another call of the isolate finds out. */
 
-import { Deadline, pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
 import { callerOf } from "./transport/caller.ts";
 import type { NodeCall } from "./transport/node-call.ts";
 

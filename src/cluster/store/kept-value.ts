@@ -6,7 +6,7 @@
  */
 
 import type { RangeOperation } from "../../kv/model.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { ApiError } from "../base/errors.ts";
 import { failureMessages } from "../routing/refusals.ts";
 import type { Found } from "../base/answers.ts";

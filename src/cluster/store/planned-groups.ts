@@ -2,7 +2,7 @@
 
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import { ApiError } from "../base/errors.ts";
-import { type Env, systemGroup } from "../../env.ts";
+import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { readBackupPlan } from "../base/backup-plan.ts";
 
 /** Whether the plan includes the group. If the plan is invalid, this returns the error instead of throwing it. */

@@ -2,7 +2,7 @@
 
 import type { LeaseId } from "../../kv/model.ts";
 import type { LeaseTerms } from "../../kv/query-model.ts";
-import { mapInLanes } from "../../support/lanes.ts";
+import { mapInLanes } from "../../support/memory/lanes.ts";
 import { type Ask, foundIn } from "../base/answers.ts";
 import { hasCode } from "../base/errors.ts";
 

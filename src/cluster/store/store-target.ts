@@ -6,10 +6,17 @@
  */
 
 import { type AccessSettings, readAccessSettings } from "../access/access-settings.ts";
-import { type Env, isIdentifier, readLogLimits, readRepair, readStoreLimit, systemGroup } from "../../env.ts";
+import {
+  type Env,
+  isIdentifier,
+  readLogLimits,
+  readRepair,
+  readStoreLimit,
+  systemGroup,
+} from "../../support/settings/env.ts";
 import { readHistoryLimit } from "../../kv/retention.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
-import { readTiming } from "../../settings/timing.ts";
+import { readTiming } from "../../support/settings/timing.ts";
 import { type Access, authorized, forbidden, RequestRate, requireGroup } from "../access/access.ts";
 import { guarded } from "../access/permit.ts";
 import {

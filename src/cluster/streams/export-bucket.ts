@@ -1,7 +1,7 @@
 /** Keeps exports in R2, whose `put` takes no stream of unknown length. */
 
-import { concatenate } from "../../bytes/records.ts";
-import { bucketAttempts, isLocked, retryBucket } from "../../support/bucket-calls.ts";
+import { concatenate } from "../../support/bytes/records.ts";
+import { bucketAttempts, isLocked, retryBucket } from "../../support/platform/bucket-calls.ts";
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;
 

@@ -5,9 +5,9 @@
  * by the SHA-256 of the content. So a frame that is missing, out of order, or from another export is detected.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { sha256 } from "../../bytes/digest.ts";
-import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { ByteReader, ByteWriter, concatenate } from "../../support/bytes/records.ts";
 import { type ChunkReader, chunkReader } from "../routing/transport/chunk-reader.ts";
 
 /**

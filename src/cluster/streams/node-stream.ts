@@ -8,9 +8,9 @@
 
 import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
 import { storagesHeader } from "../../protocol/stream.ts";
-import { encodeBase64Url } from "../../bytes/base64.ts";
-import { smallBytes } from "../../support/memory.ts";
-import { pause } from "../../support/time.ts";
+import { encodeBase64Url } from "../../support/bytes/base64.ts";
+import { smallBytes } from "../../support/memory/memory.ts";
+import { pause } from "../../support/time/time.ts";
 import { fetchNode, type NodeRequest } from "../routing/transport/node-fetch.ts";
 import { type ChunkReader, chunkReader } from "../routing/transport/chunk-reader.ts";
 import {
@@ -22,7 +22,7 @@ import {
   readPosition,
   unreachable,
 } from "../routing/transport/node-call.ts";
-import { PartsReader } from "../../bytes/parts.ts";
+import { PartsReader } from "../../support/bytes/parts.ts";
 
 /** The interval of checks for silence. A node sends at least an empty part in about this time. */
 const checkIntervalMs = 10_000;

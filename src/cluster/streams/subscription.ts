@@ -6,8 +6,8 @@
  */
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
-import type { Slot } from "../../support/slots.ts";
-import { Backoff } from "../../support/time.ts";
+import type { Slot } from "../../support/memory/slots.ts";
+import { Backoff } from "../../support/time/time.ts";
 import { ApiError } from "../base/errors.ts";
 import type { Opened, Position } from "../routing/transport/node-call.ts";
 import type { Target } from "../access/target.ts";

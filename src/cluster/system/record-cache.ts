@@ -5,8 +5,8 @@
  * the isolate, renews it in the background while it is in use, and also remembers ids that were not found.
  */
 
-import { mayRememberData } from "../../support/known-data.ts";
-import { isolate } from "../../support/memory.ts";
+import { mayRememberData } from "../../support/platform/known-data.ts";
+import { isolate } from "../../support/memory/memory.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
 import type { Target } from "../access/target.ts";

@@ -6,14 +6,14 @@
  * repeated.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import type { KeySpan } from "../../kv/model.ts";
 import type { WatchMessage, WatchRequest } from "../../kv/watch-model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
-import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
-import type { Slot } from "../../support/slots.ts";
-import { pause } from "../../support/time.ts";
+import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory/memory.ts";
+import type { Slot } from "../../support/memory/slots.ts";
+import { pause } from "../../support/time/time.ts";
 import type { ClusterClient, MessageStream } from "../client/cluster-client.ts";
 import type { SubscribeOptions } from "../streams/subscription.ts";
 import { enterAs } from "../access/access.ts";

@@ -1,6 +1,6 @@
 /** Limits the streams from nodes that one client has for single watches, by their number and by the isolate's memory. */
 
-import { isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory/memory.ts";
 
 export const maxOwnStreams = 32;
 /** This many streams of each client need no share of the isolate's memory, so no client has to wait for another. */

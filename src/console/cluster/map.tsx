@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import type { NodeState } from "../../client/index.ts";
-import { locationOf } from "../../support/distances.ts";
+import { locationOf } from "../../support/platform/distances.ts";
 
 /** Rows of dots from 76° north to 56° south: each bit is a cell of 3.6° (Natural Earth, public domain). */
 const land = (

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { formatBytes, plural } from "../../support/format.ts";
 import { diffLines, foldLines } from "./diff.ts";
 import { textsToCompare } from "./json.ts";

@@ -2,7 +2,7 @@
 
 import { hasCode } from "../../client/base/errors.ts";
 import { RaftError } from "../../client/index.ts";
-import { encodeHex } from "../../bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
 

@@ -1,6 +1,6 @@
 /** Keys in addresses and on the page, which can be any bytes. */
 
-import { decodeHex, encodeHex } from "../../bytes/hex.ts";
+import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { matchesFilter } from "../input.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

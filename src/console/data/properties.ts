@@ -1,6 +1,6 @@
 /** Validates the type, the lifetime and the metadata that the user has typed for a key. */
 
-import { parseDurationMs } from "../../support/duration.ts";
+import { parseDurationMs } from "../../support/time/duration.ts";
 import { findJsonSyntaxError } from "./json.ts";
 
 export interface TypedProperties {

@@ -1,6 +1,6 @@
 /** Classifies values, and formats them for the page. */
 
-import { encodeHex } from "../../bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import type { Entry } from "../../client/index.ts";
 
 export type ValueKind = "json" | "text" | "image" | "bytes";

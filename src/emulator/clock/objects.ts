@@ -6,7 +6,7 @@
  * due work is done.
  */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import type { Node } from "../../node/node.ts";
 import { nodeStarted } from "../../node/replicated-object.ts";
 import type { MonotonicClock } from "../../node/base/timers.ts";

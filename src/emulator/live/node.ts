@@ -4,7 +4,7 @@
  * A node that is stopped refuses requests with status 503, and ignores its alarms.
  */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { withOwnBinding } from "../../node/base/own-binding.ts";
 import { machinePaths } from "../../node/calls/client-calls.ts";
 import { runningNode } from "../../node/replicated-object.ts";

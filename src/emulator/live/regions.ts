@@ -4,7 +4,7 @@
  * A local cluster can delay its calls as if each node were in the region that `RAFT_MEMBERS` gives it.
  */
 
-import { readMembers } from "../../env.ts";
+import { readMembers } from "../../support/settings/env.ts";
 import { isRegion, roundTripMs } from "../network/rules.ts";
 
 /** Returns the one-way delay between the objects of two nodes. */

@@ -4,7 +4,7 @@
  * Messages are added only while the page is open. A node's object is named `group/node`.
  */
 
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 
 export interface SeenMessage {
   /** The sequence number of the message, counted across all groups. */

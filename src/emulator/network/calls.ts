@@ -5,7 +5,7 @@
  * of its caller's six slots, travels for the time between the two regions, and can be refused or lost.
  */
 
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { networkOver, type PeerCall } from "../node-network.ts";
 import type { Context } from "./context.ts";
 import { never, sleepUntil } from "./real-time.ts";

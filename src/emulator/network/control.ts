@@ -1,6 +1,6 @@
 /** The route `/_durable-raft/network`, which shows the state of the emulated network and sets its faults. */
 
-import { isObject, parseJson } from "../../bytes/json.ts";
+import { isObject, parseJson } from "../../support/json/json.ts";
 import { isRegion, regions } from "./rules.ts";
 import { type Faults, refusals, regionFaults, world } from "./world.ts";
 

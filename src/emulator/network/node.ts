@@ -6,7 +6,7 @@
  * during which the output gate lets no message leave, so a write delays the node's next messages.
  */
 
-import { type Env, readMembers } from "../../env.ts";
+import { type Env, readMembers } from "../../support/settings/env.ts";
 import { withOwnBinding } from "../../node/base/own-binding.ts";
 import type { NodeClass } from "../emulation.ts";
 import { depthHeader, namespaceOnNetwork } from "./calls.ts";

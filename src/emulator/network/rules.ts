@@ -6,7 +6,7 @@
  * so each rule names its basis.
  */
 
-import { regionLocations } from "../../support/distances.ts";
+import { regionLocations } from "../../support/platform/distances.ts";
 
 export interface Rule<Value> {
   readonly value: Value;

@@ -2,7 +2,7 @@
 
 import type { GroupStatus } from "../../cluster/routing/transport/node-call.ts";
 import { readStatus } from "../../protocol/read-status.ts";
-import { isIdentifier } from "../../env.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../protocol/membership.ts";
 import { notUnderstood } from "../../cluster/base/errors.ts";

@@ -8,7 +8,7 @@
  */
 
 import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";
-import { decodeParts, encodeParts } from "../../bytes/parts.ts";
+import { decodeParts, encodeParts } from "../../support/bytes/parts.ts";
 import type { Found } from "../../cluster/base/answers.ts";
 import { outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
 import { notUnderstood } from "../../cluster/base/errors.ts";
@@ -17,7 +17,7 @@ import type { Item, RangeOperation } from "../../kv/model.ts";
 import type { ListQuery } from "../../kv/query-model.ts";
 import { rangeOperation, single } from "../../kv/operations.ts";
 import { bytesFromLatin1, keyRange, prefixEnd } from "../../kv/key-text.ts";
-import { isolate, smallBytes } from "../../support/memory.ts";
+import { isolate, smallBytes } from "../../support/memory/memory.ts";
 import { type Call, header } from "../call.ts";
 import { writeMessage } from "../message-json.ts";
 import { keyValue, rangeResponse } from "../messages.ts";

@@ -1,9 +1,9 @@
 /** etcd's Lease service. */
 
-import { mapList } from "../../bytes/lazy-list.ts";
+import { mapList } from "../../support/bytes/lazy-list.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
-import { requestBytes } from "../../support/memory.ts";
+import { requestBytes } from "../../support/memory/memory.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type {

@@ -30,9 +30,9 @@ import { allKeys, rangeOperation } from "../../kv/operations.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { outOfMemory } from "../../api/body/request-memory.ts";
 import { maxResponseBytes } from "../../kv/limits.ts";
-import { type Share, withShare } from "../../support/memory.ts";
+import { type Share, withShare } from "../../support/memory/memory.ts";
 import { splitBySize } from "../../support/split.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { writeMessage } from "../message-json.ts";
 import type { Send } from "../method.ts";
 

@@ -6,8 +6,8 @@
  * pauses while that is full.
  */
 
-import { isolate } from "../../support/memory.ts";
-import { pause } from "../../support/time.ts";
+import { isolate } from "../../support/memory/memory.ts";
+import { pause } from "../../support/time/time.ts";
 
 /** Waiting messages up to this size need no reservation from the memory budget. */
 const freeBytes = 4096;

@@ -24,7 +24,7 @@ import { StoreClient } from "../../cluster/store/store.ts";
 import { editUsers } from "../../cluster/system/users/user-store.ts";
 import { maxAuthorLength, maxKeyBytes } from "../../kv/limits.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/key-text.ts";
-import { encodeJson } from "../../bytes/json.ts";
+import { encodeJson } from "../../support/json/json.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type * as messages from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";

@@ -12,13 +12,13 @@
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
-import { compareBytes } from "../../bytes/compare.ts";
+import { compareBytes } from "../../support/bytes/compare.ts";
 import { ApiError, returning } from "../../cluster/base/errors.ts";
 import type { WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { type PooledWatch, WatchPool } from "../../cluster/watch/watch-pool.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
 import { memoryOfEvents } from "../../cluster/watch/event-memory.ts";
-import { isolate, type Share } from "../../support/memory.ts";
+import { isolate, type Share } from "../../support/memory/memory.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type { event, WatchCreateRequest, WatchRequestMessage, WatchResponse } from "../messages.ts";

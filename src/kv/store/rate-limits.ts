@@ -1,6 +1,6 @@
 /** Decides a command of a rate limit at the time of its entry, and finds the transaction that records it. */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
 import { maxWindowKeys, maxWindowValueBytes } from "../limits.ts";
 import type { ClusterMs, LimitCommand, LimitCount, LimitUse, TxnOperation } from "../model.ts";
 import { deleteOperation, oneKey, putOperation } from "../operations.ts";

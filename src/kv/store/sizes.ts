@@ -5,8 +5,8 @@
  * details, count only if they are unusually long.
  */
 
-import { utf8Bytes } from "../../bytes/records.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { utf8Bytes } from "../../support/bytes/records.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { Content } from "./mvcc/key-state.ts";
 
 /**

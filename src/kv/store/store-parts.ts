@@ -1,7 +1,7 @@
 /** Opens the components of a store, which commands and queries share. */
 
-import { AppendedRows } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { AppendedRows } from "../../support/sql/insert-rows.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { maxReadKeys as defaultReadKeys } from "../limits.ts";
 import { Authors } from "./mvcc/authors.ts";
 import { History, historyColumns } from "./mvcc/history.ts";

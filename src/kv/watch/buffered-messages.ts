@@ -6,7 +6,7 @@
  * send them.
  */
 
-import { isolate, smallBytes } from "../../support/memory.ts";
+import { isolate, smallBytes } from "../../support/memory/memory.ts";
 import type { Watcher } from "./watcher.ts";
 
 /** A character can take this many bytes. */

@@ -6,8 +6,8 @@
  * bundle is one request with several calls, whose results are streamed back as each becomes known.
  */
 
-import { endOfParts } from "../../bytes/parts.ts";
-import { ByteWriter } from "../../bytes/records.ts";
+import { endOfParts } from "../../support/bytes/parts.ts";
+import { ByteWriter } from "../../support/bytes/records.ts";
 import { encodeBundledAnswer } from "../../protocol/bundle.ts";
 import {
   type CallOutcome,
@@ -17,7 +17,7 @@ import {
   refusalStatus,
 } from "../../protocol/calls.ts";
 import type { DeletedRefusal } from "../../protocol/membership.ts";
-import { isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
 import { maxUntakenMs } from "../../protocol/stream.ts";
 import type { ChunkWriter } from "../streams/gated-streams.ts";

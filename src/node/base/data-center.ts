@@ -6,7 +6,7 @@
  * before it asks again.
  */
 
-import { awaitUpTo, withTimeout } from "../../support/time.ts";
+import { awaitUpTo, withTimeout } from "../../support/time/time.ts";
 
 /**
  * How long the status waits. The data center responds to that request itself, so it is usually fast. A later response

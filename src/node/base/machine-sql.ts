@@ -6,9 +6,9 @@
  * nodes may not get.
  */
 
-import { keptResultsTable } from "../../sql/own-names.ts";
-import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../sql/sql.ts";
+import { keptResultsTable } from "../../support/sql/own-names.ts";
+import { type Token, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../support/sql/sql.ts";
 import { messageOf } from "./refusals.ts";
 
 export type Bindings = readonly (SqlValue | Uint8Array)[];

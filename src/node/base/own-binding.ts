@@ -5,7 +5,7 @@
  * of other state machines. Through `RAFT_NODE`, its nodes would take objects of another class for their peers.
  */
 
-import { type Env, isNamespace } from "../../env.ts";
+import { type Env, isNamespace } from "../../support/settings/env.ts";
 
 /** Returns the environment with the binding of this object's class as `RAFT_NODE`. */
 export function withOwnBinding(id: DurableObjectId, env: Env): Env {

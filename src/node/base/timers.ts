@@ -7,7 +7,7 @@
  * short timers stops it (`ObjectTimers`).
  */
 
-import { nextEvent, type ObjectEvents } from "../../support/observed.ts";
+import { nextEvent, type ObjectEvents } from "../../support/platform/observed.ts";
 
 /**
  * The wall clock, in milliseconds since the epoch. When the system's clock is set back, this clock continues and stays

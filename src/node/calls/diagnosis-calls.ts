@@ -8,8 +8,8 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import type { DiagnosisAnswer, DiagnosisRequest } from "../../protocol/diagnosis.ts";
-import { fieldsIn } from "../../bytes/json.ts";
-import { blockEndsLater } from "../../support/observed.ts";
+import { fieldsIn } from "../../support/json/json.ts";
+import { blockEndsLater } from "../../support/platform/observed.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
 import type { Timers } from "../base/timers.ts";

@@ -1,6 +1,6 @@
 /** Answers the calls of `disputePath`. */
 
-import { fieldsIn, parseJson } from "../../bytes/json.ts";
+import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import { answer, headersOf, refuse, resultParts } from "../base/answers.ts";
 import { refusal } from "../base/refusals.ts";
 import type { Node } from "../node.ts";

@@ -9,9 +9,9 @@
  * machine that can be replicated can be backed up.
  */
 
-import { concatenate, unlessMalformed } from "../../bytes/records.ts";
+import { concatenate, unlessMalformed } from "../../support/bytes/records.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../bytes/json.ts";
+import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import {
   decodeImport,
   type ExportDescription,

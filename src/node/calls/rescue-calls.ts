@@ -6,9 +6,9 @@
  * code, and the present state can be exported from a suspended node. See docs/internals/object-backups.md.
  */
 
-import { concatenate, unlessMalformed } from "../../bytes/records.ts";
-import { type Env, hintById, readStoreLimit } from "../../env.ts";
-import { fieldsIn, parseJson } from "../../bytes/json.ts";
+import { concatenate, unlessMalformed } from "../../support/bytes/records.ts";
+import { type Env, hintById, readStoreLimit } from "../../support/settings/env.ts";
+import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import {
   decodeImport,
   type ExportDescription,
@@ -19,10 +19,10 @@ import {
 import { awaitsImport, epochOf } from "../../protocol/membership.ts";
 import { assert } from "../../raft/assert.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
-import { machineTables } from "../../sql/definitions.ts";
-import { asidePrefix, keptResultsTable } from "../../sql/own-names.ts";
-import { hasRows, readSchema } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
+import { machineTables } from "../../support/sql/definitions.ts";
+import { asidePrefix, keptResultsTable } from "../../support/sql/own-names.ts";
+import { hasRows, readSchema } from "../../support/sql/table-shape.ts";
+import { folded } from "../../support/sql/tokens.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "../base/answers.ts";
 import { messageOf, refusal, type Refused } from "../base/refusals.ts";

@@ -5,18 +5,18 @@
  * the tables have only committed rows, so nothing here awaits.
  */
 
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../../protocol/tables.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
-import { hasTable, machineTables, readDefinitions, storesRows } from "../../sql/definitions.ts";
-import { isShownName } from "../../sql/own-names.ts";
-import { encodePage } from "../../sql/page-codec.ts";
+import { hasTable, machineTables, readDefinitions, storesRows } from "../../support/sql/definitions.ts";
+import { isShownName } from "../../support/sql/own-names.ts";
+import { encodePage } from "../../support/sql/page-codec.ts";
 import { copyRows, readRowsPage } from "../tables/row-pages.ts";
 import { InvalidScan } from "../tables/row-scan.ts";
 import { listTables } from "../tables/shown-tables.ts";
-import { readSchema } from "../../sql/table-shape.ts";
-import { VirtualRows } from "../../sql/virtual-rows.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { readSchema } from "../../support/sql/table-shape.ts";
+import { VirtualRows } from "../../support/sql/virtual-rows.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { type AnsweredBy, headersOf, nodeless, refuse, resultParts } from "../base/answers.ts";
 import { failedRead, notLeader, refusal } from "../base/refusals.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";

@@ -10,7 +10,7 @@
 
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 import type { FailureMemory } from "../turn/failed-commands.ts";

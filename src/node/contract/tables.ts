@@ -1,6 +1,6 @@
 /** The tables of a state machine. */
 
-import type { DigestPart } from "../../sql/digest-tables.ts";
+import type { DigestPart } from "../../support/sql/digest-tables.ts";
 import type { CommittedCommand } from "./command.ts";
 
 /**

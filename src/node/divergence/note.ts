@@ -6,9 +6,9 @@
  * entries that an operator has told the nodes to skip.
  */
 
-import { encodeText } from "../../bytes/records.ts";
+import { encodeText } from "../../support/bytes/records.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
-import { fieldsIn, isCount, parseJson } from "../../bytes/json.ts";
+import { fieldsIn, isCount, parseJson } from "../../support/json/json.ts";
 
 /** The digest of one part of a state. */
 export interface Digest {

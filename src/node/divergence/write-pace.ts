@@ -5,7 +5,7 @@
  * one spends a small and bounded part of its time on them. Only a difference is followed up without further writes.
  */
 
-import type { DigestPart } from "../../sql/digest-tables.ts";
+import type { DigestPart } from "../../support/sql/digest-tables.ts";
 import type { Comparison, Part } from "./note.ts";
 
 /** Where the comparison stands. It is part of the `ReplicaRecord`, because a group may wake for a single write. */

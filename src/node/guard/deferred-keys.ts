@@ -6,12 +6,12 @@
  * children only if the count is not zero. So the rows that such an insert reads show whether a command is at fault.
  */
 
-import { parentsOf } from "../../sql/definitions.ts";
-import { countOrphans, noOrphans, type Orphans, refuseNewOrphans } from "../../sql/orphans.ts";
-import { keyProbeTable } from "../../sql/own-names.ts";
-import { type Statement, writtenPosition } from "../../sql/statement.ts";
-import type { SchemaEntry } from "../../sql/table-shape.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
+import { parentsOf } from "../../support/sql/definitions.ts";
+import { countOrphans, noOrphans, type Orphans, refuseNewOrphans } from "../../support/sql/orphans.ts";
+import { keyProbeTable } from "../../support/sql/own-names.ts";
+import { type Statement, writtenPosition } from "../../support/sql/statement.ts";
+import type { SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
 import { messageOf } from "../base/refusals.ts";
 
 interface KeysHost {

@@ -15,11 +15,11 @@ import {
   timeValues,
   varyingCalls,
   writtenPosition,
-} from "../../sql/statement.ts";
-import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+} from "../../support/sql/statement.ts";
+import { readSchema, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type Bindings, RefusedUse } from "../base/machine-sql.ts";
 import { messageOf } from "../base/refusals.ts";
 import { DeferredKeys } from "./deferred-keys.ts";

@@ -10,7 +10,13 @@
  * The same mechanism replaces a leader to which callers lose many calls.
  */
 
-import { decodeLocation, estimateRoundTripMs, type Location, locationOf, regionOf } from "../../support/distances.ts";
+import {
+  decodeLocation,
+  estimateRoundTripMs,
+  type Location,
+  locationOf,
+  regionOf,
+} from "../../support/platform/distances.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";

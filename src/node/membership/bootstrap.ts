@@ -7,9 +7,9 @@
  * members.
  */
 
-import { type Env, identifiersIn, readMembers } from "../../env.ts";
+import { type Env, identifiersIn, readMembers } from "../../support/settings/env.ts";
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import {
   epochOf,
   type Founding,

@@ -1,6 +1,6 @@
 /** Plans a requested membership change, and refuses invalid or risky ones. */
 
-import { isIdentifier } from "../../env.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
 import {
   type ChangeRequest,
   maxLearners,

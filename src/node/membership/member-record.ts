@@ -12,12 +12,12 @@
  * records itself in a second record in its own region.
  */
 
-import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
+import { defaultMembers, type Env, hintById, readMembers } from "../../support/settings/env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../bytes/json.ts";
+import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { messageOf } from "../base/refusals.ts";
 import type { Identity } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";

@@ -6,7 +6,7 @@
  * that.
  */
 
-import { fieldsIn } from "../../bytes/json.ts";
+import { fieldsIn } from "../../support/json/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
 import { messageOf } from "../base/refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";

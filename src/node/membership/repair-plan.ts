@@ -13,7 +13,7 @@
  * to reach the node.
  */
 
-import type { Repair } from "../../env.ts";
+import type { Repair } from "../../support/settings/env.ts";
 import { maxLearners } from "../../protocol/membership.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";

@@ -9,7 +9,7 @@
  * heartbeats, so this class also says when the alarm has to wake it for such work.
  */
 
-import { type Env, readRepair, type Repair } from "../../env.ts";
+import { type Env, readRepair, type Repair } from "../../support/settings/env.ts";
 import {
   type EmptyRequest,
   internalPath,
@@ -17,7 +17,7 @@ import {
   type Refusal,
   unlistedMessage,
 } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";

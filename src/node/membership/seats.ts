@@ -9,7 +9,7 @@
  * the deletion of a replaced node's data, are chores, each with a time at which it is due.
  */
 
-import { parseSuccessor } from "../../env.ts";
+import { parseSuccessor } from "../../support/settings/env.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import {

@@ -8,7 +8,7 @@
  */
 
 import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { addTroubles, readTroubles } from "./trouble-store.ts";
 
 const maxSeries = 1000;

@@ -7,7 +7,7 @@ import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { messageOf } from "../base/refusals.ts";
 import type { RoleChange, TransferCause } from "../base/role-change.ts";
 import type { Comparison } from "../divergence/note.ts";

@@ -10,7 +10,7 @@ import type {
   RegistryReport,
   RegistrySummary,
 } from "../../protocol/registry.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 /** A registry announces itself again after this time, in case the monitor of `RAFT_NODE` is new or has lost its storage. */
 const announceEveryMs = 3_600_000;

@@ -5,7 +5,7 @@
  */
 
 import { addTrouble, maxRecentLines, type Troubles } from "../../protocol/monitor.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 const maxSeries = 1000;
 const maxIds = 200;

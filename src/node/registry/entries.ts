@@ -11,7 +11,7 @@
  * lists are sorted.
  */
 
-import { ignoringLock, listKeys, retryBucket, writeText } from "../../support/bucket-calls.ts";
+import { ignoringLock, listKeys, retryBucket, writeText } from "../../support/platform/bucket-calls.ts";
 
 export const objectsFolder = "_objects/";
 export const backupReasons = ["plan", "manual", "before_restore"] as const;

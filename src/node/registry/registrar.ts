@@ -5,8 +5,8 @@
  * the next trigger for another one. Each kind decides by itself when such a call is due.
  */
 
-import { withTimeout } from "../../support/time.ts";
-import { ignoringLock } from "../../support/bucket-calls.ts";
+import { withTimeout } from "../../support/time/time.ts";
+import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { type ObjectEntry, RegistryEntries, registryIdOf } from "./entries.ts";
 import { log } from "../metrics/log-lines.ts";
 

@@ -9,10 +9,10 @@
 import { type BucketRegistrar, noticePauseMs, type Standing, verifyEveryMs } from "../registry/registrar.ts";
 import type { NoticeKey } from "../../protocol/machine-exports.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { hasTable } from "../../sql/definitions.ts";
-import { backupRecordView } from "../../sql/own-names.ts";
-import { literal } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import { backupRecordView } from "../../support/sql/own-names.ts";
+import { literal } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 interface BackupRecord {
   /** The last entry that a backup includes, or 0. It is also the round of the next notice. */

@@ -6,14 +6,14 @@
  * on one node, after a command has deleted it. Those rows must not depend on the clock or on chance.
  */
 
-import { definitionChanges } from "../../sql/definition-changes.ts";
-import { RowHash } from "../../sql/row-hash.ts";
-import { readStatements } from "../../sql/statement.ts";
-import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
+import { definitionChanges } from "../../support/sql/definition-changes.ts";
+import { RowHash } from "../../support/sql/row-hash.ts";
+import { readStatements } from "../../support/sql/statement.ts";
+import { readSchema, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import type { HostedMachine } from "../contract/internal.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { Bindings } from "../base/machine-sql.ts";
 import { writesNow, writesVarying } from "../guard/guarded-sql.ts";
 import type { StartWorld } from "../guard/machine-guard.ts";

@@ -5,11 +5,11 @@
  * them in their table, a correct group would differ. So it moves them into a local table, where an operator can read them.
  */
 
-import { hasTable, isVirtual, withKeyIndexes } from "../../sql/definitions.ts";
-import { joined, maxValues } from "../../sql/exact.ts";
-import { asidePrefix } from "../../sql/own-names.ts";
-import { dropAll, hasRows, quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable, isVirtual, withKeyIndexes } from "../../support/sql/definitions.ts";
+import { joined, maxValues } from "../../support/sql/exact.ts";
+import { asidePrefix } from "../../support/sql/own-names.ts";
+import { dropAll, hasRows, quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { stagedPrefix } from "./table-staging.ts";
 
 /** Saves the rows of a table that its staged copy lacks, or has with other values. */

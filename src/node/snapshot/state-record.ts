@@ -6,11 +6,11 @@
  * its snapshot. It must not erase that copy, by a snapshot or by outvoting the peer, until an operator chooses a node.
  */
 
-import { type Definition, hasTable, storesRows } from "../../sql/definitions.ts";
-import { keptResultsTable, stateRecordView } from "../../sql/own-names.ts";
-import { literal, type SchemaEntry } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type Definition, hasTable, storesRows } from "../../support/sql/definitions.ts";
+import { keptResultsTable, stateRecordView } from "../../support/sql/own-names.ts";
+import { literal, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 /** What a snapshot tells its receiver. All names are in the form in which SQLite compares them. */
 export interface Past {

@@ -6,12 +6,20 @@
  * drops the originals and renames the copies.
  */
 
-import { insertExact, maxValues } from "../../sql/exact.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
-import type { RowBlock } from "../../sql/page-codec.ts";
+import { insertExact, maxValues } from "../../support/sql/exact.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import type { RowBlock } from "../../support/sql/page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
-import { hasRows, listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
+import {
+  hasRows,
+  listed,
+  moveIndexes,
+  quoted,
+  readSchema,
+  readShape,
+  type TableShape,
+} from "../../support/sql/table-shape.ts";
 
 export const stagedPrefix = "raft_staged_";
 

@@ -6,7 +6,7 @@
  * pauses the repair.
  */
 
-import type { Repair } from "../../env.ts";
+import type { Repair } from "../../support/settings/env.ts";
 import { type Configuration, members, wholeGroup } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { attributesOf, settingsOf } from "./attributes.ts";

@@ -6,8 +6,8 @@
  * through this wrapper, which estimates that memory for the node's limit on its caches.
  */
 
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../sql/sql.ts";
-import type { Cache } from "../../support/memory.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../support/sql/sql.ts";
+import type { Cache } from "../../support/memory/memory.ts";
 
 /** workerd keeps the most recent texts in the heap, up to this length together (`SQL_STATEMENT_CACHE_MAX_SIZE`, 2026-12). */
 const maxKeptLength = 1024 * 1024;

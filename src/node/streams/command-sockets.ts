@@ -6,9 +6,9 @@
  * the state in its socket's attachment.
  */
 
-import { decodeBase64Url } from "../../bytes/base64.ts";
+import { decodeBase64Url } from "../../support/bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../base/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";

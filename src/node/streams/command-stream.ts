@@ -22,7 +22,7 @@ import {
   type StreamNode,
   streamEnds,
 } from "../../protocol/stream.ts";
-import { isolate, maxCommandBytes, smallBytes } from "../../support/memory.ts";
+import { isolate, maxCommandBytes, smallBytes } from "../../support/memory/memory.ts";
 import type { Node } from "../node.ts";
 import { notLeader } from "../base/refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";

@@ -5,7 +5,7 @@
  * So an object checks its share of the pool `sockets` before it accepts another.
  */
 
-import { isolate, type MemoryBudget, type Share } from "../../support/memory.ts";
+import { isolate, type MemoryBudget, type Share } from "../../support/memory/memory.ts";
 
 /**
  * A request takes about this multiple of its length: the state machine keeps it decoded, and has its keys or topics in

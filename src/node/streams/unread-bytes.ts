@@ -9,7 +9,7 @@
  * without that proof.
  */
 
-import { isolate, type MemoryBudget, type Share, smallBytes } from "../../support/memory.ts";
+import { isolate, type MemoryBudget, type Share, smallBytes } from "../../support/memory/memory.ts";
 
 /** What a connection reports as pending while the isolate has no memory for its messages: more than any sender allows. */
 export const congestedBytes = 2 * 1024 * 1024;

@@ -1,13 +1,13 @@
 /** Turns an operator's request for rows into a scan, and its result into a page with a cursor. */
 
-import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
-import { Checksum } from "../../bytes/checksum.ts";
-import { decodeHex, encodeHex } from "../../bytes/hex.ts";
-import { encodeText, unlessMalformed } from "../../bytes/records.ts";
+import { decodeBase64Url, encodeBase64Url } from "../../support/bytes/base64.ts";
+import { Checksum } from "../../support/bytes/checksum.ts";
+import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
+import { encodeText, unlessMalformed } from "../../support/bytes/records.ts";
 import type { Cell, RowFilter, RowsPage, RowsRequest } from "../../protocol/tables.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { type Exact, joined } from "../../sql/exact.ts";
-import { decodePage, encodePage, type RowBlock } from "../../sql/page-codec.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { type Exact, joined } from "../../support/sql/exact.ts";
+import { decodePage, encodePage, type RowBlock } from "../../support/sql/page-codec.ts";
 import { compared, InvalidScan, maxExaminedRows, maxSkip, type Scan, type ScanPosition, scanRows } from "./row-scan.ts";
 import { findColumn, findTable, type ShownColumn, type ShownTable } from "./shown-tables.ts";
 

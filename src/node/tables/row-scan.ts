@@ -8,11 +8,11 @@
  * `(a, b)` are several ranges: first the same `a` with a later `b`, then a later `a`.
  */
 
-import type { Sql } from "../../sql/sql.ts";
-import { encodeText } from "../../bytes/records.ts";
-import { type Exact, joined, placeholderOf, RawText, type ReadColumn, readExact } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import { fittingRows, readSizes } from "../../sql/key-ranges.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { encodeText } from "../../support/bytes/records.ts";
+import { type Exact, joined, placeholderOf, RawText, type ReadColumn, readExact } from "../../support/sql/exact.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import { fittingRows, readSizes } from "../../support/sql/key-ranges.ts";
 
 /** The request can't be served as it is. The message is meant for the operator. */
 export class InvalidScan extends Error {}

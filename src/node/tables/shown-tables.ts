@@ -1,13 +1,13 @@
 /** Describes the tables that an operator may look at: those of the user's program, with its stored values and schedules. */
 
 import type { TableSummary } from "../../protocol/tables.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { isVirtual, machineTables, moduleOf, storesRows } from "../../sql/definitions.ts";
-import { affinityOf, type ReadColumn } from "../../sql/exact.ts";
-import { isShownName } from "../../sql/own-names.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { isVirtual, machineTables, moduleOf, storesRows } from "../../support/sql/definitions.ts";
+import { affinityOf, type ReadColumn } from "../../support/sql/exact.ts";
+import { isShownName } from "../../support/sql/own-names.ts";
 import { InvalidScan, maxExaminedRows, type OrderPart } from "./row-scan.ts";
-import { quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
+import { quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded } from "../../support/sql/tokens.ts";
 
 export interface ShownColumn extends ReadColumn {
   /** As the definition spells it. `name` is the SQL that reads it. */

@@ -16,7 +16,7 @@
  */
 
 import { internalHeader } from "../../protocol/calls.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
 const maxCalls = 6;

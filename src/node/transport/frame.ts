@@ -6,9 +6,9 @@
  * frames during a deploy.
  */
 
-import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
-import { fieldsIn, parseJson } from "../../bytes/json.ts";
+import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import { readConfiguration, readEntries, writeConfiguration, writeEntries } from "../storage/entry-codec.ts";

@@ -1,7 +1,7 @@
 /** The calls that a Durable Object makes to a monitor. */
 
-import { type Env, hasStore, inJurisdiction, readMembers } from "../../env.ts";
-import { parseJson } from "../../bytes/json.ts";
+import { type Env, hasStore, inJurisdiction, readMembers } from "../../support/settings/env.ts";
+import { parseJson } from "../../support/json/json.ts";
 import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
 import { type RegistryCall, reportTimeoutMs } from "../../protocol/registry.ts";
 import { callObject } from "./peer-calls.ts";

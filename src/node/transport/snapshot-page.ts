@@ -6,7 +6,7 @@
  * answer says how many it has. A running checksum covers all pages so far.
  */
 
-import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import type { InstallSnapshot, Message } from "../../raft/message.ts";
 import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "./frame.ts";
 import type { Page } from "../snapshot/snapshot-store.ts";

@@ -8,7 +8,7 @@
 
 import type { RaftOptions } from "../../raft/options.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { MemoryBudget, type Share, smallBytes } from "../../support/memory.ts";
+import { MemoryBudget, type Share, smallBytes } from "../../support/memory/memory.ts";
 
 /** An entry is in memory as a message and as a frame. */
 const copies = 2;

@@ -7,10 +7,10 @@
  * and then in the log.
  */
 
-import { encodeBase64 } from "../../bytes/base64.ts";
-import { equalBytes } from "../../bytes/compare.ts";
-import { decodeHex } from "../../bytes/hex.ts";
-import { concatenate } from "../../bytes/records.ts";
+import { encodeBase64 } from "../../support/bytes/base64.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { decodeHex } from "../../support/bytes/hex.ts";
+import { concatenate } from "../../support/bytes/records.ts";
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { commandIdBytes } from "../contract/versions.ts";

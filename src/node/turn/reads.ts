@@ -13,7 +13,7 @@ import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds }
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { HostedMachine } from "../contract/internal.ts";
-import { MemoryBudget, type Share } from "../../support/memory.ts";
+import { MemoryBudget, type Share } from "../../support/memory/memory.ts";
 import {
   behindTimeout,
   failedRead,

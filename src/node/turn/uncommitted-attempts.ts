@@ -7,8 +7,8 @@
  * several commands.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { ApplierDriver } from "./applier.ts";
 import { shortBytes } from "./command-pace.ts";
 

@@ -2,10 +2,10 @@
 
 import { exportFormats, ExportInput } from "../../cluster/streams/export-frames.ts";
 import { readExportPages } from "../../replicated/transfer/export-pages.ts";
-import { type Definition, isVirtual, optionOf, rebuilding, settingSequence } from "../../sql/definitions.ts";
-import { decodePage, definitionsIn, definitionsTable } from "../../sql/page-codec.ts";
-import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
-import { tokensOf } from "../../sql/tokens.ts";
+import { type Definition, isVirtual, optionOf, rebuilding, settingSequence } from "../../support/sql/definitions.ts";
+import { decodePage, definitionsIn, definitionsTable } from "../../support/sql/page-codec.ts";
+import { quoted, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { tokensOf } from "../../support/sql/tokens.ts";
 import type { DumpPart } from "./sql-dump.ts";
 
 /** The part of a `TablePage` that a dump needs. */

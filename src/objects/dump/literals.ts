@@ -1,9 +1,9 @@
 /** Writes SQLite's values as SQL on one line, from which any version of SQLite reads the same bits. */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { encodeText } from "../../bytes/records.ts";
-import { type Exact, RawText } from "../../sql/exact.ts";
-import { literal } from "../../sql/table-shape.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { encodeText } from "../../support/bytes/records.ts";
+import { type Exact, RawText } from "../../support/sql/exact.ts";
+import { literal } from "../../support/sql/table-shape.ts";
 
 /** Characters that end a line or a C string, or that a terminal interprets. */
 const unsafe = /([\p{Cc}\p{Zl}\p{Zp}\u061C\u200E\u200F\u202A-\u202E\u2066-\u2069])/u;

@@ -7,11 +7,11 @@
 
 import { plainTrigger } from "../../replicated/tables/fence.ts";
 import { valuesTable } from "../../replicated/tables/stored-values.ts";
-import type { Definition } from "../../sql/definitions.ts";
-import { isLocalName, isShownName } from "../../sql/own-names.ts";
-import type { RowBlock } from "../../sql/page-codec.ts";
-import { listed, quoted } from "../../sql/table-shape.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
+import type { Definition } from "../../support/sql/definitions.ts";
+import { isLocalName, isShownName } from "../../support/sql/own-names.ts";
+import type { RowBlock } from "../../support/sql/page-codec.ts";
+import { listed, quoted } from "../../support/sql/table-shape.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
 import { brokenDumpEnd, dumpEnd, dumpWarning } from "../../support/dump-marks.ts";
 import { commentOf, literalOf } from "./literals.ts";
 import { storedJson } from "./stored-json.ts";

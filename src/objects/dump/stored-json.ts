@@ -1,6 +1,6 @@
 /** Makes the values of `storage.put` readable, which an object stores in the library's own encoding. */
 
-import { encodeHex } from "../../bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import { jsonUpTo, maxJsonLength } from "../../replicated/codec/bounded-json.ts";
 import { decodeValue } from "../../replicated/codec/values.ts";
 

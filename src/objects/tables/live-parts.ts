@@ -9,9 +9,9 @@
 import { ApiError } from "../../cluster/base/errors.ts";
 import { exportGroup } from "../../machines/export.ts";
 import { exportStream } from "../../replicated/transfer/export-stream.ts";
-import { isLocalName } from "../../sql/own-names.ts";
-import { decodePage } from "../../sql/page-codec.ts";
-import { copyColumn, originalOf } from "../../sql/virtual-rows.ts";
+import { isLocalName } from "../../support/sql/own-names.ts";
+import { decodePage } from "../../support/sql/page-codec.ts";
+import { copyColumn, originalOf } from "../../support/sql/virtual-rows.ts";
 import type { NamedGroup } from "../any-group.ts";
 import { machineParts, objectParts } from "../dump/export-parts.ts";
 import type { DumpPart } from "../dump/sql-dump.ts";

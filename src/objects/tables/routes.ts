@@ -6,12 +6,12 @@ import { pageLimit, type Parameters, refuseParameter } from "../../api/parameter
 import { parseCount } from "../../api/parse.ts";
 import { jsonResponse } from "../../api/respond.ts";
 import { plainResource, streamResource } from "../../api/routes/resource.ts";
-import { decodeHex } from "../../bytes/hex.ts";
+import { decodeHex } from "../../support/bytes/hex.ts";
 import { ApiError, withPeriod } from "../../cluster/base/errors.ts";
 import { type Cell, operators, type RowFilter } from "../../protocol/tables.ts";
 import { thrownText } from "../../replicated/base/thrown-text.ts";
 import { valuesTable } from "../../replicated/tables/stored-values.ts";
-import { folded } from "../../sql/tokens.ts";
+import { folded } from "../../support/sql/tokens.ts";
 import { addressBoundGroup, type AnyGroupRequest, anyGroupRequest } from "../any-group.ts";
 import { type DumpPart, sqlDump } from "../dump/sql-dump.ts";
 import { storedJson } from "../dump/stored-json.ts";

@@ -20,7 +20,7 @@ import {
   tablesPath,
   type TablesRequest,
 } from "../../protocol/tables.ts";
-import { pause } from "../../support/time.ts";
+import { pause } from "../../support/time/time.ts";
 import { type NamedGroup, requireBoundGroup, requireOperator } from "../any-group.ts";
 
 type Answer<Request extends TablesRequest> = TablesAnswer<TablesAnswers[Request["step"]]> & {

@@ -7,8 +7,8 @@
  * name, after a prefix, and are read with `marksAfter`.
  */
 
-import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 export function readMark(sql: Sql, name: string): number | undefined {
   if (!exists(sql)) return undefined;

@@ -1,6 +1,6 @@
 /** Describes what the code of a class has thrown, which can be any value. */
 
-import { isHuge } from "../../support/size.ts";
+import { isHuge } from "../../support/memory/size.ts";
 
 /**
  * Unlike `String`, it never throws, even for an object without a prototype. Such an error would end each leader that

@@ -11,9 +11,9 @@ import type { Target } from "../../cluster/access/target.ts";
 import { announceClass } from "../../node/transport/monitor-calls.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
-import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
-import { workerEnv } from "../../machines/worker-runtime.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
+import { newerRuntimeAdvice } from "../../support/platform/class-requirements.ts";
+import { workerEnv } from "../../support/platform/worker-runtime.ts";
 import { probe } from "../calls/fan-out.ts";
 import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 

@@ -7,7 +7,7 @@
  * `interrupted`.
  */
 
-import { concatenate } from "../../bytes/records.ts";
+import { concatenate } from "../../support/bytes/records.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";

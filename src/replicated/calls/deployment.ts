@@ -8,7 +8,7 @@
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { groupEnvironment } from "../../cluster/client/binding-clients.ts";
-import { type Env, isNamespace } from "../../env.ts";
+import { type Env, isNamespace } from "../../support/settings/env.ts";
 import { hasId } from "../../node/base/own-binding.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 

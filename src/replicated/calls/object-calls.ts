@@ -16,7 +16,7 @@ import {
   type Sent,
   type WriteCall,
 } from "../codec/call-codec.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type BackupStatus, backupStatusMethod } from "../base/replicated-class.ts";
 import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 import { nameMethod, needsName } from "./ids.ts";

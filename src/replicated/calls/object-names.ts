@@ -5,10 +5,10 @@
  * hashed.
  */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { sha256 } from "../../bytes/digest.ts";
-import { isIdentifier } from "../../env.ts";
-import { ownText } from "../../support/own-text.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
+import { ownText } from "../../support/memory/own-text.ts";
 
 const prefix = "sha256.";
 /**

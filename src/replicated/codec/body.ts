@@ -7,7 +7,7 @@
  * each receiver expects.
  */
 
-import { knownLength } from "../../support/observed.ts";
+import { knownLength } from "../../support/platform/observed.ts";
 
 const usualChunkBytes = 4096;
 

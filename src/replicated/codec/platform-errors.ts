@@ -7,7 +7,7 @@
  */
 
 import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
-import { copiesErrorFields } from "../../support/observed.ts";
+import { copiesErrorFields } from "../../support/platform/observed.ts";
 import { isEnumerable, replaceParts, shallowCopy } from "../base/containers.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { aborts } from "./claim.ts";

@@ -7,8 +7,8 @@
  * map those numbers to the leader's rowids.
  */
 
-import { listed, quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { listed, quoted } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 const rowidsPerStatement = 50_000;

@@ -7,8 +7,8 @@
  * migration then takes the leader's copy into the replicated table, through the log.
  */
 
-import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import { encodeForPut } from "../codec/values.ts";
 

@@ -7,15 +7,15 @@
  * both.
  */
 
-import { isVirtual } from "../../sql/definitions.ts";
-import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { isVirtual } from "../../support/sql/definitions.ts";
+import { quoted, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import { keyedTables, shareRowids } from "./common-rowids.ts";
 import { modeTable, withQuietTrigger } from "../tables/fence.ts";
 import type { Recorder } from "../tables/recorder.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
-import { readStatements } from "../../sql/statement.ts";
+import { readStatements } from "../../support/sql/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** This mark is stored once a migration of this release, or a later one, has checked the rowids and definitions. */

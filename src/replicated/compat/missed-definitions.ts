@@ -8,7 +8,7 @@
 
 import { withQuietTrigger } from "../tables/fence.ts";
 import { type Change, changeOf } from "../tables/recorder.ts";
-import { addsColumn, type Statement, tableAfter } from "../../sql/statement.ts";
+import { addsColumn, type Statement, tableAfter } from "../../support/sql/statement.ts";
 
 export function lacksDefinition(error: unknown): boolean {
   return /no such (?:table|column)|has no column named|columns but \d+ values/.test(String(error));

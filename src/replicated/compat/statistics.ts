@@ -5,7 +5,7 @@
  * the same order. So `ClassMachine` calls this after the last entry that 0.2.0 can have written.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { Runner } from "../base/steps.ts";
 
 /** Call it outside of a transaction that is undone. */

@@ -10,7 +10,7 @@
  * effect that it has had, and a restore leaves marks as they are.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 

@@ -6,9 +6,9 @@
  */
 
 import { groupTarget } from "../../cluster/access/target.ts";
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
-import { Backoff } from "../../support/time.ts";
+import { Backoff } from "../../support/time/time.ts";
 import { encodePartCommand } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import { tryEffect } from "./effect-maker.ts";

@@ -6,9 +6,9 @@
  * the leader is lost before that commits, the next leader makes them again, with the same ids.
  */
 
-import { utf8Bytes } from "../../bytes/records.ts";
-import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory.ts";
-import { measure } from "../../support/size.ts";
+import { utf8Bytes } from "../../support/bytes/records.ts";
+import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory/memory.ts";
+import { measure } from "../../support/memory/size.ts";
 import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 
 export interface EffectHost {

@@ -9,8 +9,8 @@
  * target.
  */
 
-import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
 import { isHalfRestored } from "../base/marks.ts";

@@ -11,9 +11,9 @@
  */
 
 import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";
-import { hasTable } from "../../sql/definitions.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
 import type { FailingSchedule } from "../../node/contract/internal.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { deleteMarks, isHalfRestored, isVacant, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";

@@ -7,12 +7,12 @@
  * in a transaction that is undone.
  */
 
-import type { Value } from "../../sql/insert-rows.ts";
-import type { SqlCursor, SqlRow } from "../../sql/sql.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { lacksDefinition } from "../compat/missed-definitions.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor, skipRows } from "../tables/read-cursor.ts";
-import type { Statement } from "../../sql/statement.ts";
+import type { Statement } from "../../support/sql/statement.ts";
 import { StoredValues } from "../tables/stored-values.ts";
 import type { StorageScope } from "./class-storage.ts";
 import { noRows, statementwise } from "./constructor-sql.ts";

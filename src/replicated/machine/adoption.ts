@@ -6,7 +6,7 @@
  * the source, by dropping its own and running the source's `CREATE` statements.
  */
 
-import type { SchemaEntry } from "../../sql/table-shape.ts";
+import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { dropTables } from "./erasure.ts";
 import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";

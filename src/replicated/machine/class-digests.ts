@@ -5,8 +5,8 @@
  * the parts only when it first needs them.
  */
 
-import { machineTables } from "../../sql/definitions.ts";
-import { isOwnName } from "../../sql/own-names.ts";
+import { machineTables } from "../../support/sql/definitions.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
 import {
   type DigestPart,
   digestShapes,
@@ -14,10 +14,10 @@ import {
   readShapes,
   type Shape,
   versionOf,
-} from "../../sql/digest-tables.ts";
-import { RowHash } from "../../sql/row-hash.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+} from "../../support/sql/digest-tables.ts";
+import { RowHash } from "../../support/sql/row-hash.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { ClassState } from "./class-state.ts";
 import { isPartTable } from "./part-tables.ts";
 import { earlierValuesTable } from "../compat/earlier-values.ts";

@@ -6,7 +6,7 @@
  * delays the batch while other objects have taken that budget.
  */
 
-import { isolate, memoryLimitBytes } from "../../support/memory.ts";
+import { isolate, memoryLimitBytes } from "../../support/memory/memory.ts";
 
 /** Decoded arguments that consist of small objects take up to this many times their encoded length. */
 const copies = 40;

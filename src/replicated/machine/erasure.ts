@@ -7,9 +7,9 @@
  * journal in which a migrator lists its migrations. A class from `replicate()` needs only one step (`eraseAtOnce`).
  */
 
-import { dropDefinitions, rebuilding, withoutForeignKeyChecks } from "../../sql/definitions.ts";
-import { quoted } from "../../sql/table-shape.ts";
-import { deleteAllDeletesAlarm } from "../../support/observed.ts";
+import { dropDefinitions, rebuilding, withoutForeignKeyChecks } from "../../support/sql/definitions.ts";
+import { quoted } from "../../support/sql/table-shape.ts";
+import { deleteAllDeletesAlarm } from "../../support/platform/observed.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
 import { modeTable } from "../tables/fence.ts";

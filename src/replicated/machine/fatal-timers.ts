@@ -9,8 +9,8 @@
  * Calls run meanwhile.
  */
 
-import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 /**
  * This table is not replicated. It has a row while a watched method runs, and during the pause after one that has

@@ -5,7 +5,7 @@
  * If that has data, or does not respond, the commands of the batch fail and store nothing. The next batch visits again.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { missingName, nameMethod, storedName } from "../calls/ids.ts";
 import { type Command, decodeCommand } from "../codec/call-codec.ts";

@@ -5,8 +5,8 @@
  * once had the newer code, it knows that this is a rollback (`ClassState.needsEveryVoter`).
  */
 
-import { hasTable } from "../../sql/definitions.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 /** This table is not replicated. A node creates it when it first has version 2 or a later one. */
 const table = "raft_watch_version";

@@ -5,10 +5,10 @@
  * row among the kept results. It enters the record as an ordinary change, so nodes of 0.9.0 store and delete it as well.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { ByteReader, ByteWriter } from "../../bytes/records.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
 import { keyKeptMs, type KeyTags, tagBytes } from "../../cluster/client/call-keys.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { latestCopy } from "../base/marks.ts";
 import { encodeKeyRefusal, hasReturned, nameOfCall } from "../codec/call-codec.ts";
 import type { KeptResults } from "../../machines/kept-results.ts";

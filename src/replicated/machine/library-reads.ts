@@ -4,7 +4,7 @@
  * Exports, backups and the lookup of ids send queries with method names that no class can have, such as `#export`.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { backupStatusMethod, type ReplicatedClass } from "../base/replicated-class.ts";
 import { findEntry, indexMethod } from "../calls/id-index.ts";

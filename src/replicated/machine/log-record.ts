@@ -5,8 +5,8 @@
  * are SQL statements with their bindings. A record that is too long for one entry is split into pieces.
  */
 
-import { laterFormat } from "../../bytes/later-format.ts";
-import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import { laterFormat } from "../../support/bytes/later-format.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import { type Change, endsDefinitions } from "../tables/recorder.ts";
 
 /** The first byte of each record. The commands that callers send begin with 1, so the two can't be confused. */

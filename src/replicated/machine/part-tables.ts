@@ -5,8 +5,8 @@
  * `INSERT`, it only remembers their `CREATE` statements, and returns no rows for any query.
  */
 
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 
 const names = ["attendance", "effects", "imports", "messages", "pieces", "presence", "schedules", "targets"].map(
   (name) => `replicated_${name}`,

@@ -5,7 +5,7 @@
  * leader then splits it. The applied pieces stay in a table until the last one completes the record.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { decodeRecord, type Piece, type WholeRecord } from "./log-record.ts";
 
 export class Pieces {

@@ -5,9 +5,9 @@
  * might never learn of it. So the node stores the last such refusal, and its status shows that for a week.
  */
 
-import { hasTable } from "../../sql/definitions.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
 import type { UnseenRefusal } from "../../node/contract/internal.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 

@@ -7,7 +7,7 @@
  * leads there at present.
  */
 
-import { isNamespace } from "../../env.ts";
+import { isNamespace } from "../../support/settings/env.ts";
 import { movingBack } from "../../settings/moves.ts";
 import { isIdOf, namespaceId } from "../caller/moving.ts";
 import { real } from "../sandbox/deferred-calls.ts";

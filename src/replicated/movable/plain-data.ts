@@ -5,9 +5,9 @@
  * since.
  */
 
-import { encodeHex } from "../../bytes/hex.ts";
-import { sha256 } from "../../bytes/digest.ts";
-import { nextEvent } from "../../support/observed.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { nextEvent } from "../../support/platform/observed.ts";
 import { TableCopy } from "../transfer/table-copy.ts";
 
 /** Reads all rows and values. */

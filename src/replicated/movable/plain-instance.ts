@@ -6,8 +6,8 @@
  * background work and WebSockets. The move first waits for them (`drain`), and fails those that remain (`interrupt`).
  */
 
-import { Deadline, pause } from "../../support/time.ts";
-import { showsLengths } from "../../support/observed.ts";
+import { Deadline, pause } from "../../support/time/time.ts";
+import { showsLengths } from "../../support/platform/observed.ts";
 import { type BodySource, compressibleStream, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
 import { beginResponse, isEncoded } from "../codec/http.ts";
 import { interrupted } from "../codec/claim.ts";

@@ -8,7 +8,7 @@
  */
 
 import type { CallBudget } from "../../node/transport/call-budget.ts";
-import { isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory/memory.ts";
 import type { CallQueue, LimitCalls } from "../base/gates.ts";
 
 /** Calls that wait for each other would hang without a sign, so a longer wait for a slot is reported. */

@@ -6,8 +6,8 @@
  * calls at the output gate.
  */
 
-import { utf8Bytes } from "../../bytes/records.ts";
-import { limitsCloseReasons } from "../../support/observed.ts";
+import { utf8Bytes } from "../../support/bytes/records.ts";
+import { limitsCloseReasons } from "../../support/platform/observed.ts";
 import { type Closing, isSendable, unlessClosed } from "../codec/lifeline.ts";
 
 type Outlets = Pick<WebSocket, "send" | "close" | "serializeAttachment">;

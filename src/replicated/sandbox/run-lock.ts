@@ -6,7 +6,7 @@
  * it is released once the record for the log is encoded.
  */
 
-import { isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory/memory.ts";
 import type { Steps } from "../base/steps.ts";
 
 /**

@@ -6,8 +6,8 @@
  * remembers such an error. `Methods` calls `throwIfAny` after each run, and the node then fails in place of the call.
  */
 
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { failureOf, isStorageFailure, StorageFailure } from "../base/replicated-class.ts";
 
 /**

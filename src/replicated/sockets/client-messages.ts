@@ -10,8 +10,8 @@
  * and take no later one that could overtake it.
  */
 
-import { sha256 } from "../../bytes/digest.ts";
-import { isolate, smallBytes } from "../../support/memory.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { isolate, smallBytes } from "../../support/memory/memory.ts";
 import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../codec/call-codec.ts";
 import type { Live, Viewer } from "./live.ts";

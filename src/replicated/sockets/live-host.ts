@@ -7,7 +7,7 @@
  */
 
 import { groupTarget, type Target } from "../../cluster/access/target.ts";
-import type { Env } from "../../env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";

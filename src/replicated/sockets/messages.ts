@@ -8,7 +8,7 @@
  */
 
 import { numbersPerMs } from "../../protocol/membership.ts";
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { jsonUpTo } from "../codec/bounded-json.ts";
 
 /** `message` was sent by a method. The others announce that clients have connected or left. */

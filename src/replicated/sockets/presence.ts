@@ -7,8 +7,8 @@
  * joined or left. A node that crashes reports nothing, so its connections expire unless it keeps reporting.
  */
 
-import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type ByteReader, ByteWriter } from "../../support/bytes/records.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { type LiveRequest, undeclared } from "./live-request.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext, Part } from "../base/parts.ts";

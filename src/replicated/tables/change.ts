@@ -1,6 +1,6 @@
 /** One statement of a record, with its bindings. */
 
-import type { Value } from "../../sql/insert-rows.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
 import { encodeValue } from "../codec/values.ts";
 
 export interface Change {

@@ -10,13 +10,13 @@
  * the next.
  */
 
-import { type ForeignKey, keyIndexes } from "../../sql/definitions.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import { listed, literal, mentionOfRow, quoted } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type ForeignKey, keyIndexes } from "../../support/sql/definitions.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import { listed, literal, mentionOfRow, quoted } from "../../support/sql/table-shape.ts";
+import { folded } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { actingParents, writtenTables } from "./reach.ts";
-import { type Statement, tableAfter } from "../../sql/statement.ts";
+import { type Statement, tableAfter } from "../../support/sql/statement.ts";
 import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 

@@ -7,9 +7,9 @@
  * handles such columns, and `searched-keys.ts` adds no index that would cause this.
  */
 
-import { affinityOf } from "../../sql/exact.ts";
-import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { affinityOf } from "../../support/sql/exact.ts";
+import { folded } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 
 /**
  * The facts about one table that show whether keys can be converted. Names are case-folded, as SQLite compares them. A

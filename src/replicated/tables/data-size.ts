@@ -5,11 +5,11 @@
  * pages of one table, so the rows are measured.
  */
 
-import { isVirtual } from "../../sql/definitions.ts";
-import { joined } from "../../sql/exact.ts";
-import { isOwnName } from "../../sql/own-names.ts";
-import { quoted, readSchema } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { isVirtual } from "../../support/sql/definitions.ts";
+import { joined } from "../../support/sql/exact.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
+import { quoted, readSchema } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { valuesTable } from "./stored-values.ts";
 
 const pageBytes = 4096;

@@ -8,12 +8,12 @@
  * log.
  */
 
-import { isOwnName } from "../../sql/own-names.ts";
-import { literal } from "../../sql/table-shape.ts";
-import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
+import { literal } from "../../support/sql/table-shape.ts";
+import { type Token, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { withClassTablesOnly } from "./own-schema.ts";
-import { beginOf, createsTrigger, type Statement } from "../../sql/statement.ts";
+import { beginOf, createsTrigger, type Statement } from "../../support/sql/statement.ts";
 
 /**
  * This table has a row while a node applies changes from the log, which switches the class's triggers off. Its columns

@@ -5,12 +5,12 @@
  * So when the method has ended, the notes are grouped by key, and each row is read once as it is then.
  */
 
-import { notesTable } from "../../sql/own-names.ts";
-import { compareKey, listed, quoted, toRead } from "../../sql/table-shape.ts";
-import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { notesTable } from "../../support/sql/own-names.ts";
+import { compareKey, listed, quoted, toRead } from "../../support/sql/table-shape.ts";
+import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../support/sql/exact.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type Change, maxChangeBytes, maxChangedValues } from "./recorder.ts";
 import { ChangeList, type TableEdits } from "./row-edits.ts";
 import { noted, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";

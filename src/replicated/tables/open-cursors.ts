@@ -7,7 +7,7 @@
  * making them fail.
  */
 
-import type { Sql, SqlRow } from "../../sql/sql.ts";
+import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import type { Runner } from "../base/steps.ts";
 import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 

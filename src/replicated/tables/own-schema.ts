@@ -6,10 +6,10 @@
  * `sqlite_schema` and `pragma_table_list`.
  */
 
-import { isOwnNameIn } from "../../sql/own-names.ts";
-import { literal } from "../../sql/table-shape.ts";
-import { type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Statement } from "../../sql/statement.ts";
+import { isOwnNameIn } from "../../support/sql/own-names.ts";
+import { literal } from "../../support/sql/table-shape.ts";
+import { type Token, tokensOf } from "../../support/sql/tokens.ts";
+import type { Statement } from "../../support/sql/statement.ts";
 
 /** Returns the text of a statement that finds the tables of the class only. */
 export function withClassTablesOnly(statement: Statement): string {

@@ -8,10 +8,10 @@
  * foreign key refers to, and a "search" is a full-text index.
  */
 
-import { shadowEnds } from "../../sql/definitions.ts";
-import type { SchemaEntry } from "../../sql/table-shape.ts";
-import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "../../sql/statement.ts";
+import { shadowEnds } from "../../support/sql/definitions.ts";
+import type { SchemaEntry } from "../../support/sql/table-shape.ts";
+import { folded, type Token, tokensOf } from "../../support/sql/tokens.ts";
+import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "../../support/sql/statement.ts";
 import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */

@@ -7,9 +7,9 @@
  * depend on anything in which the nodes may differ.
  */
 
-import { rebuilding } from "../../sql/definitions.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { rebuilding } from "../../support/sql/definitions.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
@@ -20,7 +20,7 @@ import {
   type Statement,
   variesBesideDates,
   withoutClock,
-} from "../../sql/statement.ts";
+} from "../../support/sql/statement.ts";
 import { expressionsOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */

@@ -7,11 +7,11 @@
  * switch those reactions and checks off.
  */
 
-import { parentsFirst } from "../../sql/definitions.ts";
-import { compareKey, listed, quoted } from "../../sql/table-shape.ts";
-import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../sql/sql.ts";
+import { parentsFirst } from "../../support/sql/definitions.ts";
+import { compareKey, listed, quoted } from "../../support/sql/table-shape.ts";
+import { type Exact, insertExact, maxValues, placeholderOf } from "../../support/sql/exact.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { modeTable } from "./fence.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { refersToItself, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";

@@ -7,11 +7,11 @@
  * chosen among the notes.
  */
 
-import { notesTable } from "../../sql/own-names.ts";
-import { compareKey, quoted, toRead } from "../../sql/table-shape.ts";
-import { type Exact, joined, readExact } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { notesTable } from "../../support/sql/own-names.ts";
+import { compareKey, quoted, toRead } from "../../support/sql/table-shape.ts";
+import { type Exact, joined, readExact } from "../../support/sql/exact.ts";
+import type { Value } from "../../support/sql/insert-rows.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { Change } from "./recorder.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 

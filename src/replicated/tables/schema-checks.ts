@@ -5,9 +5,9 @@
  * count as a migration. A few statements are refused, because they would leave different data on each node.
  */
 
-import { folded } from "../../sql/tokens.ts";
+import { folded } from "../../support/sql/tokens.ts";
 import { readsSearch, withViews } from "./reach.ts";
-import { createsFromSelect, mayVary, type Statement, tableAfter } from "../../sql/statement.ts";
+import { createsFromSelect, mayVary, type Statement, tableAfter } from "../../support/sql/statement.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
 /** Whether it is `CREATE` of something that exists. @param words one of them precedes its name */

@@ -7,10 +7,10 @@
  * could help, it refuses the work.
  */
 
-import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../sql/definitions.ts";
-import { quoted } from "../../sql/table-shape.ts";
-import { folded } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../support/sql/definitions.ts";
+import { quoted } from "../../support/sql/table-shape.ts";
+import { folded } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { convertedKeys, readKeyTypes } from "./converted-keys.ts";
 import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 

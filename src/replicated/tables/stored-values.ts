@@ -6,9 +6,9 @@
  * value is encoded with the library's own codec.
  */
 
-import { hasTable } from "../../sql/definitions.ts";
-import { compareBytes } from "../../bytes/compare.ts";
-import type { Sql, SqlRow } from "../../sql/sql.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import { compareBytes } from "../../support/bytes/compare.ts";
+import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import { decodeValue, encodeForPut } from "../codec/values.ts";
 import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../compat/earlier-values.ts";
 import { openIterator } from "./open-iterator.ts";

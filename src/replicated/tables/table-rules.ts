@@ -7,16 +7,16 @@
  * tables. The call or the migration then fails with an error that says what to change.
  */
 
-import { isVirtual, optionOf } from "../../sql/definitions.ts";
-import { refuseHidingNames } from "../../sql/own-names.ts";
-import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { isVirtual, optionOf } from "../../support/sql/definitions.ts";
+import { refuseHidingNames } from "../../support/sql/own-names.ts";
+import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { hasOwnRows, isSearch } from "./search-rows.ts";
-import { createsFromSelect, type Statement, tableAfter } from "../../sql/statement.ts";
+import { createsFromSelect, type Statement, tableAfter } from "../../support/sql/statement.ts";
 import type { Runner } from "../base/steps.ts";
 import {
   asLargeAsCopy,

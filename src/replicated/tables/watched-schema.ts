@@ -16,8 +16,8 @@
  *   update the table again.
  */
 
-import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../sql/definitions.ts";
-import { isOwnName, notesTable, triggerPrefix } from "../../sql/own-names.ts";
+import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../support/sql/definitions.ts";
+import { isOwnName, notesTable, triggerPrefix } from "../../support/sql/own-names.ts";
 import {
   differs,
   listed,
@@ -27,15 +27,15 @@ import {
   readShape,
   type SchemaEntry,
   type TableShape,
-} from "../../sql/table-shape.ts";
-import { joined } from "../../sql/exact.ts";
-import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+} from "../../support/sql/table-shape.ts";
+import { joined } from "../../support/sql/exact.ts";
+import { folded, type Token, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type ConvertedKey, convertedKeys, type KeyTypes, readKeyTypes } from "./converted-keys.ts";
 import { modeTable } from "./fence.ts";
 import { hasRowsTable } from "./search-rows.ts";
-import { makesJson, mayVary, replaces } from "../../sql/statement.ts";
+import { makesJson, mayVary, replaces } from "../../support/sql/statement.ts";
 
 export interface WatchedTable extends TableShape {
   /** Its position among the tables, which is the same on every node. */

@@ -7,7 +7,7 @@
  */
 
 import { ApiError } from "../../cluster/base/errors.ts";
-import { decodePage, encodePage } from "../../sql/page-codec.ts";
+import { decodePage, encodePage } from "../../support/sql/page-codec.ts";
 import { copiedEffectId } from "../effects/effect-copies.ts";
 import { effectsIn } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";

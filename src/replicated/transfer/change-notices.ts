@@ -10,8 +10,8 @@
  * notice with another key.
  */
 
-import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { type ByteReader, ByteWriter } from "../../support/bytes/records.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
 import type { BackupStatus, ReplicatedClass } from "../base/replicated-class.ts";

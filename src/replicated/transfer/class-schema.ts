@@ -4,10 +4,10 @@
  * A wrapped class has no hook that creates its tables. So it takes those of the source.
  */
 
-import { isVirtual, machineTables } from "../../sql/definitions.ts";
-import { isOwnName } from "../../sql/own-names.ts";
-import { readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { isVirtual, machineTables } from "../../support/sql/definitions.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
+import { readSchema, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 
 /** Returns the definitions of the class's tables, indexes, views and triggers, in an order in which they can run. */

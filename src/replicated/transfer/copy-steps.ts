@@ -6,7 +6,7 @@
  * So each step says how many came before it, and `importPages` compares that with the count that the object has stored.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 

@@ -6,12 +6,12 @@
  * is changed before the export has read it (`TableCut`).
  */
 
-import { countingTables, hasTable, readSequences } from "../../sql/definitions.ts";
-import { sliceBytes } from "../../sql/key-ranges.ts";
-import { creatingNotes, exportPrefix } from "../../sql/own-names.ts";
-import { TableCut } from "../../sql/table-cut.ts";
-import { dropAll, quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { countingTables, hasTable, readSequences } from "../../support/sql/definitions.ts";
+import { sliceBytes } from "../../support/sql/key-ranges.ts";
+import { creatingNotes, exportPrefix } from "../../support/sql/own-names.ts";
+import { TableCut } from "../../support/sql/table-cut.ts";
+import { dropAll, quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { CallResult } from "../codec/call-codec.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";

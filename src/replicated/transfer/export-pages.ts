@@ -1,10 +1,10 @@
 /** Verifies and decodes an object's export of either format (`export-format.ts`). raftctl runs it too. */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { sha256 } from "../../bytes/digest.ts";
-import { encodeHex } from "../../bytes/hex.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { sha256 } from "../../support/bytes/digest.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 import { digestBytes, exportFormats, ExportInput, maxPieceBytes } from "../../cluster/streams/export-frames.ts";
-import type { SchemaEntry } from "../../sql/table-shape.ts";
+import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { decodeValue } from "../codec/values.ts";
 
 export interface ExportHeader {

@@ -1,6 +1,6 @@
 /** Reads the source of a restore as often as needed, because a Worker has no space for a copy of it. */
 
-import { Backoff } from "../../support/time.ts";
+import { Backoff } from "../../support/time/time.ts";
 import { decodeExport } from "./export-format.ts";
 import type { ExportHeader } from "./export-pages.ts";
 import type { Page } from "./table-pages.ts";

@@ -8,9 +8,9 @@
  */
 
 import { internalOrigin } from "../../protocol/calls.ts";
-import { hasTable } from "../../sql/definitions.ts";
-import { quoted } from "../../sql/table-shape.ts";
-import { withTimeout } from "../../support/time.ts";
+import { hasTable } from "../../support/sql/definitions.ts";
+import { quoted } from "../../support/sql/table-shape.ts";
+import { withTimeout } from "../../support/time/time.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { isIndexGroup } from "../calls/id-index.ts";

@@ -8,10 +8,10 @@
  * at another migration.
  */
 
-import { quoted, type TableShape } from "../../sql/table-shape.ts";
-import type { Exact } from "../../sql/exact.ts";
-import { tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { quoted, type TableShape } from "../../support/sql/table-shape.ts";
+import type { Exact } from "../../support/sql/exact.ts";
+import { tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { StoredValues, valuesTable } from "../tables/stored-values.ts";
 

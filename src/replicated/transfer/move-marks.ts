@@ -7,14 +7,14 @@
  * has brought. The target therefore keeps marks for what each source has sent.
  */
 
-import { machineTables } from "../../sql/definitions.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { machineTables } from "../../support/sql/definitions.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { deleteMarks, latestCopy, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import type { Identity } from "../calls/ids.ts";
 import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
-import type { SchemaEntry } from "../../sql/table-shape.ts";
+import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { hasCountedSteps } from "./copy-steps.ts";
 import { isPausedForRestore } from "./restore-hold.ts";
 

@@ -8,11 +8,11 @@
  */
 
 import { logAccess } from "../../cluster/base/log.ts";
-import { machineTables } from "../../sql/definitions.ts";
-import { quoted } from "../../sql/table-shape.ts";
+import { machineTables } from "../../support/sql/definitions.ts";
+import { quoted } from "../../support/sql/table-shape.ts";
 import { openIterator } from "../tables/open-iterator.ts";
 import { withClassTablesOnly } from "../tables/own-schema.ts";
-import { readStatements } from "../../sql/statement.ts";
+import { readStatements } from "../../support/sql/statement.ts";
 import { thrownText } from "../base/thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */

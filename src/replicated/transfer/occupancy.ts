@@ -7,7 +7,7 @@
  * Object.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, residenceIn } from "../base/marks.ts";
 import { partNumbers } from "../base/parts.ts";
 import type { BackupStatus } from "../base/replicated-class.ts";

@@ -7,9 +7,9 @@
 
 import { encodeStored } from "../codec/values.ts";
 import { valuesTable } from "../tables/stored-values.ts";
-import { sliceBytes, sliceRows } from "../../sql/key-ranges.ts";
+import { sliceBytes, sliceRows } from "../../support/sql/key-ranges.ts";
 import { type Page, pageOf, type Row } from "./table-pages.ts";
-import type { TableShape } from "../../sql/table-shape.ts";
+import type { TableShape } from "../../support/sql/table-shape.ts";
 
 export const valuesShape: TableShape = {
   name: valuesTable,

@@ -6,10 +6,10 @@
  * them like those of any object that has slept through a deploy.
  */
 
-import { readShape, type SchemaEntry } from "../../sql/table-shape.ts";
-import { machineTables } from "../../sql/definitions.ts";
-import { isOwnName } from "../../sql/own-names.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { machineTables } from "../../support/sql/definitions.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { isVacant } from "../base/marks.ts";
 import { type ReplicatedClass, tableVersionIn } from "../base/replicated-class.ts";
 import type { Identity } from "../calls/ids.ts";

@@ -9,8 +9,8 @@
  * its "seeds", do not count as a use.
  */
 
-import { quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { quoted } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import {
   deleteMarks,
   isHalfRestored,

@@ -6,7 +6,7 @@
  * which pauses the object's writes and schedules. The pause is stored as a mark, whose value is the time of its end.
  */
 
-import type { Sql } from "../../sql/sql.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import { holdMark } from "../effects/schedules.ts";

@@ -7,15 +7,15 @@
  * leader, and the copy fails with an error that says what to change.
  */
 
-import { equalBytes } from "../../bytes/compare.ts";
-import { listed, quoted, toRead } from "../../sql/table-shape.ts";
-import { type Exact, RawText, readExact } from "../../sql/exact.ts";
-import { folded, tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { equalBytes } from "../../support/bytes/compare.ts";
+import { listed, quoted, toRead } from "../../support/sql/table-shape.ts";
+import { type Exact, RawText, readExact } from "../../support/sql/exact.ts";
+import { folded, tokensOf } from "../../support/sql/tokens.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { failureOf } from "../base/replicated-class.ts";
-import { makesJson } from "../../sql/statement.ts";
+import { makesJson } from "../../support/sql/statement.ts";
 import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
-import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
+import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "../../support/sql/key-ranges.ts";
 
 type Row = readonly Exact[];
 

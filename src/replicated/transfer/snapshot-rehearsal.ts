@@ -9,11 +9,11 @@
 
 import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
-import { dropDependents } from "../../sql/definitions.ts";
-import { decodePage, definitionsTable } from "../../sql/page-codec.ts";
-import { TableCut } from "../../sql/table-cut.ts";
-import { listed, quoted } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { dropDependents } from "../../support/sql/definitions.ts";
+import { decodePage, definitionsTable } from "../../support/sql/page-codec.ts";
+import { TableCut } from "../../support/sql/table-cut.ts";
+import { listed, quoted } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Of larger tables only the first rows are copied. */

@@ -7,11 +7,11 @@
  * while calls wait.
  */
 
-import { pause } from "../../support/time.ts";
-import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/definitions.ts";
-import { isOwnName, isPlatformName } from "../../sql/own-names.ts";
-import { readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { pause } from "../../support/time/time.ts";
+import { isVirtual, machineTables, optionOf, parentsFirst } from "../../support/sql/definitions.ts";
+import { isOwnName, isPlatformName } from "../../support/sql/own-names.ts";
+import { readSchema, readShape, type TableShape } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { byPrimaryKey } from "../compat/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";

@@ -6,10 +6,10 @@
  * fit into the answer.
  */
 
-import { hasTable, machineTables, parentsFirst } from "../../sql/definitions.ts";
-import { isOwnName } from "../../sql/own-names.ts";
-import { readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { hasTable, machineTables, parentsFirst } from "../../support/sql/definitions.ts";
+import { isOwnName } from "../../support/sql/own-names.ts";
+import { readShape, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";

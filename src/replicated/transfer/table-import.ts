@@ -10,15 +10,15 @@
  * recovery. So each step is first checked against the latest copy and the count of its steps.
  */
 
-import { ByteWriter } from "../../bytes/records.ts";
-import { settingSequence, withKeyIndexes } from "../../sql/definitions.ts";
-import { decodePage } from "../../sql/page-codec.ts";
-import { quoted, readShape, type SchemaEntry, toRead } from "../../sql/table-shape.ts";
-import { type Exact, insertExact } from "../../sql/exact.ts";
-import type { Sql } from "../../sql/sql.ts";
+import { ByteWriter } from "../../support/bytes/records.ts";
+import { settingSequence, withKeyIndexes } from "../../support/sql/definitions.ts";
+import { decodePage } from "../../support/sql/page-codec.ts";
+import { quoted, readShape, type SchemaEntry, toRead } from "../../support/sql/table-shape.ts";
+import { type Exact, insertExact } from "../../support/sql/exact.ts";
+import type { Sql } from "../../support/sql/sql.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
-import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";
+import { orderedBy, rangeOf, readFirstRows } from "../../support/sql/key-ranges.ts";
 import type { CarriedEffect, EffectChoice, Effects } from "../effects/effects.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import {

@@ -6,12 +6,12 @@
  * are gone.
  */
 
-import { countingTables, readSequences } from "../../sql/definitions.ts";
-import { encodePage } from "../../sql/page-codec.ts";
-import { readSchema, type TableShape, toRead } from "../../sql/table-shape.ts";
-import type { Exact } from "../../sql/exact.ts";
-import type { Sql } from "../../sql/sql.ts";
-import { readFirstRows, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
+import { countingTables, readSequences } from "../../support/sql/definitions.ts";
+import { encodePage } from "../../support/sql/page-codec.ts";
+import { readSchema, type TableShape, toRead } from "../../support/sql/table-shape.ts";
+import type { Exact } from "../../support/sql/exact.ts";
+import type { Sql } from "../../support/sql/sql.ts";
+import { readFirstRows, refuseNullKeys, typesOf } from "../../support/sql/key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];

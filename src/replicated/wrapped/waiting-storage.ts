@@ -7,14 +7,14 @@
  * writes without a result are then queued, and lists are read ahead.
  */
 
-import type { SqlValue } from "../../sql/sql.ts";
+import type { SqlValue } from "../../support/sql/sql.ts";
 import type { Access } from "../instance/access.ts";
 import { classStorage, refuseDeleteAll, type StorageScope } from "../instance/class-storage.ts";
 import type { GuardedStorage } from "../instance/guarded-context.ts";
 import { arrive } from "../sandbox/gates.ts";
 import { openIterator } from "../tables/open-iterator.ts";
 import { ReadCursor } from "../tables/read-cursor.ts";
-import { readStatements } from "../../sql/statement.ts";
+import { readStatements } from "../../support/sql/statement.ts";
 import type { Life } from "./life.ts";
 import { atPlatformPace } from "./platform-pace.ts";
 import { transactionHandle } from "./transaction-handle.ts";

@@ -5,7 +5,7 @@ import { readBody, readStream } from "../../../src/api/body/body.ts";
 import { discardBody } from "../../../src/api/body/discard.ts";
 import { memoryOf } from "../../../src/api/body/request-memory.ts";
 import { Upload } from "../../../src/backup/routes/upload.ts";
-import { maxOpenRequests, requestBytes } from "../../../src/support/memory.ts";
+import { maxOpenRequests, requestBytes } from "../../../src/support/memory/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 const readImport = async (request: Request) => {

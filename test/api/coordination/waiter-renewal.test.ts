@@ -1,7 +1,7 @@
 /** The lease of a client that waits for a lock, in virtual time. */
 
 import { expect, test, vi } from "vitest";
-import { pause } from "../../../src/support/time.ts";
+import { pause } from "../../../src/support/time/time.ts";
 import { elapse, useVirtualTime } from "../../cluster/virtual-time.ts";
 import { StoreApp } from "../store-client.ts";
 

@@ -3,7 +3,7 @@
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { describeOperations } from "../../../src/api/openapi/document.ts";
-import { systemGroup } from "../../../src/env.ts";
+import { systemGroup } from "../../../src/support/settings/env.ts";
 import { faults } from "../../cluster/faults.ts";
 import { TestWorker } from "../../cluster/test-worker.ts";
 import { useBudget } from "../../support/use-budget.ts";

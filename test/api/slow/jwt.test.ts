@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { encodeBase64Url } from "../../../src/bytes/base64.ts";
+import { encodeBase64Url } from "../../../src/support/bytes/base64.ts";
 import { failure, TestClient } from "../client.ts";
 
 const issuer = "https://team.example.com";

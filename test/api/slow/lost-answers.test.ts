@@ -2,9 +2,9 @@
 
 import { numbersPerMs } from "../../../src/protocol/membership.ts";
 import { expect, test, vi } from "vitest";
-import { systemGroup } from "../../../src/env.ts";
+import { systemGroup } from "../../../src/support/settings/env.ts";
 import { internalPath, type SkipRequest } from "../../../src/protocol/calls.ts";
-import { parseJson } from "../../../src/bytes/json.ts";
+import { parseJson } from "../../../src/support/json/json.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import type { FakeGroup } from "../../cluster/fake-group.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";

@@ -5,7 +5,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { decompress } from "../../../src/api/body/decompress.ts";
 import { gather, readBody } from "../../../src/api/body/body.ts";
 import { memoryOf, RequestMemory } from "../../../src/api/body/request-memory.ts";
-import { maxOpenRequests } from "../../../src/support/memory.ts";
+import { maxOpenRequests } from "../../../src/support/memory/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { failure, TestClient } from "../client.ts";
 import { patience } from "../../support/patience.ts";

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { describeOperations } from "../../../src/api/openapi/document.ts";
-import { type Env, systemGroup } from "../../../src/env.ts";
+import { type Env, systemGroup } from "../../../src/support/settings/env.ts";
 import { methods } from "../../../src/etcd/methods.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";

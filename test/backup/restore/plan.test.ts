@@ -5,7 +5,7 @@ import { runBackups } from "../../../src/backup/archive/schedule.ts";
 import { executeRestore } from "../../../src/backup/restore/execute.ts";
 import { planRestore } from "../../../src/backup/restore/plan.ts";
 import type { RestoreRequest } from "../../../src/backup/restore/request.ts";
-import { encodeText } from "../../../src/bytes/records.ts";
+import { encodeText } from "../../../src/support/bytes/records.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { storeTarget } from "../../../src/cluster/store/store-target.ts";

@@ -3,7 +3,7 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { ExportWriter } from "../../../src/backup/format/export-writer.ts";
-import { concatenate, encodeText } from "../../../src/bytes/records.ts";
+import { concatenate, encodeText } from "../../../src/support/bytes/records.ts";
 import { Restorer } from "./restorer.ts";
 
 const value = "v".repeat(100_000);

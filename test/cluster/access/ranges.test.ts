@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { accessTo, enterAs, noAccess } from "../../../src/cluster/access/access.ts";
 import { coversRange, keysOutside } from "../../../src/cluster/access/ranges.ts";
 import { isWithin, type KeyRange } from "../../../src/kv/key-text.ts";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 
 const keys = ["", "a", "ab", "b", "c", "d", "e", "f"];
 const range = fc.record({ from: fc.constantFrom(...keys), to: fc.constantFrom(...keys) });

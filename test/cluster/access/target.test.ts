@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { accessSettingsOf } from "../../../src/cluster/store/store-target.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 
 const world = { heartbeatMs: 500, electionMinMs: 2500, electionMaxMs: 5000, idleAfterMs: 1000 };
 

@@ -6,7 +6,7 @@ import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { encodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../../src/protocol/batch.ts";
 import { internalPath, type CallOutcome } from "../../../src/protocol/calls.ts";
-import { decodeParts } from "../../../src/bytes/parts.ts";
+import { decodeParts } from "../../../src/support/bytes/parts.ts";
 import type { FakeGroup } from "../fake-group.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { type Call, exceptStatus, faults } from "../faults.ts";

@@ -3,7 +3,7 @@
 import { GroupView } from "../../../src/cluster/routing/group-view.ts";
 import { maxDiscoveryMs } from "../../../src/cluster/routing/retry-policy.ts";
 
-import { callContext } from "../../../src/support/observed.ts";
+import { callContext } from "../../../src/support/platform/observed.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 

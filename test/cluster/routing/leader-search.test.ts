@@ -8,7 +8,7 @@ import { NodeClient } from "../../../src/cluster/routing/node-client.ts";
 import { RetryLoop } from "../../../src/cluster/routing/retry-loop.ts";
 import { firstDiscoveryMs } from "../../../src/cluster/routing/retry-policy.ts";
 import { internalHeader, internalPath, largeAnswerBytes } from "../../../src/protocol/calls.ts";
-import { pause } from "../../../src/support/time.ts";
+import { pause } from "../../../src/support/time/time.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { faults } from "../faults.ts";
 import { elapse, useVirtualTime } from "../virtual-time.ts";

@@ -1,7 +1,7 @@
 /** Tests how a request finds the leader, what it retries, and which errors it returns. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { regions, systemGroup } from "../../../src/env.ts";
+import { regions, systemGroup } from "../../../src/support/settings/env.ts";
 import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../../api/client.ts";
 import { FakeNamespace, nodesWithout, regionOf } from "../fake-namespace.ts";

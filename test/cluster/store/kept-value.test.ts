@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { RequestMemory } from "../../../src/api/body/request-memory.ts";
 import { readKept } from "../../../src/cluster/store/kept-value.ts";
 import { snapshot } from "../../../src/etcd/services/maintenance.ts";
-import { isolate } from "../../../src/support/memory.ts";
+import { isolate } from "../../../src/support/memory/memory.ts";
 
 function begin(valueBytes: number, timeoutMs = 60_000) {
   const [memory, calls] = [new RequestMemory(), { reads: 0 }];

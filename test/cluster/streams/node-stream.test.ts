@@ -1,7 +1,7 @@
 /** Tests how long the Worker waits for a silent node. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { encodeLengthPrefixed } from "../../../src/bytes/parts.ts";
+import { encodeLengthPrefixed } from "../../../src/support/bytes/parts.ts";
 import { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
 
 beforeEach(() => void vi.useFakeTimers());

@@ -8,7 +8,7 @@ import {
 } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
-import { encodeLengthPrefixed, endOfParts } from "../../../src/bytes/parts.ts";
+import { encodeLengthPrefixed, endOfParts } from "../../../src/support/bytes/parts.ts";
 import type { FakeGroup } from "../fake-group.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { type Call, exceptStatus, faults } from "../faults.ts";

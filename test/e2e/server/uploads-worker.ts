@@ -1,7 +1,7 @@
 /** The store's Worker, with a route that puts a large value through the client in the same isolate. */
 
 import { connect, type RaftError } from "../../../src/client/index.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import store from "../../../src/worker.ts";
 
 export * from "../../../src/worker.ts";

@@ -8,7 +8,7 @@ import { type CommandBody, type Compare, fingerprintBytes, type Operation } from
 import { newestRules, trimRules } from "../../../src/kv/rules.ts";
 import { defaultIndexLimits } from "../../../src/kv/store/mvcc/key-index.ts";
 import { maxDeletionsAtRevocation, maxPendingDeletions } from "../../../src/kv/store/mvcc/writer.ts";
-import type { SqlCursor, SqlRow, SqlValue } from "../../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../../src/support/sql/sql.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { countedStore } from "../store/counted-rows.ts";
 import { TestStore } from "../store/harness.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { StoreOptions } from "../../../src/kv/machine.ts";
 import { type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
-import { insertRows } from "../../../src/sql/insert-rows.ts";
+import { insertRows } from "../../../src/support/sql/insert-rows.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
 import { TestStore } from "../store/harness.ts";

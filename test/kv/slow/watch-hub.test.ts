@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CommandBody } from "../../../src/kv/model.ts";
-import type { SqlCursor, SqlRow } from "../../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow } from "../../../src/support/sql/sql.ts";
 import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
 import { TestStore } from "../store/harness.ts";
 import { put, remove, txn, watchOf } from "../store/requests.ts";

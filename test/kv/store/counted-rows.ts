@@ -4,7 +4,7 @@
  * The platform bills more: all rows that a statement passes. `countRows` in `test/support/row-meter.ts` counts those.
  */
 
-import type { SqlCursor, SqlRow } from "../../../src/sql/sql.ts";
+import type { SqlCursor, SqlRow } from "../../../src/support/sql/sql.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { StoreOver } from "./store-over.ts";
 

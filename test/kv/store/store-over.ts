@@ -5,7 +5,7 @@ import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { Command, CommandBody, CommandResult, Idempotency } from "../../../src/kv/model.ts";
 import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { CommittedCommand, FinishLater } from "../../../src/state-machine.ts";
 import { KeyValueMachine, type StoreOptions } from "../../../src/kv/machine.ts";
 import { toHex } from "../../node/hex.ts";

@@ -1,7 +1,7 @@
 /** Tests how a node answers calls that travel together. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { PartsReader } from "../../../src/bytes/parts.ts";
+import { PartsReader } from "../../../src/support/bytes/parts.ts";
 import { answerBundle } from "../../../src/node/calls/client-calls.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { GatedStreams } from "../../../src/node/streams/gated-streams.ts";

@@ -1,8 +1,8 @@
 /** Tests how drivers compare their states, rebuild one that differs, and skip entries. */
 
 import { describe, expect, test } from "vitest";
-import { digestTables } from "../../../src/sql/digest-tables.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import { digestTables } from "../../../src/support/sql/digest-tables.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { type Event, type Member, SnapshotGroup, words } from "../snapshot-group.ts";
 import { encode, WordList } from "../word-list.ts";

@@ -1,7 +1,7 @@
 /** Tests transfers of snapshots that share the memory of one isolate. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { type Event, limits, SnapshotGroup, words } from "../snapshot-group.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["Date"] }));

@@ -2,9 +2,9 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import { MalformedError } from "../../../src/bytes/records.ts";
-import type { SqlValue } from "../../../src/sql/sql.ts";
-import { encodePage } from "../../../src/sql/page-codec.ts";
+import { MalformedError } from "../../../src/support/bytes/records.ts";
+import type { SqlValue } from "../../../src/support/sql/sql.ts";
+import { encodePage } from "../../../src/support/sql/page-codec.ts";
 import { ForeignPageError, maxUnsavedPages } from "../../../src/node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";

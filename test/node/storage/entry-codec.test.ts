@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteReader, ByteWriter, MalformedError } from "../../../src/bytes/records.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../../src/support/bytes/records.ts";
 import { readEntries, writeEntries } from "../../../src/node/storage/entry-codec.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import { consecutiveEntries, damaged } from "../arbitraries.ts";

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Node } from "../../../src/node/node.ts";
 import { CommandStream } from "../../../src/node/streams/command-stream.ts";
 import type { MessageReader } from "../../../src/protocol/stream.ts";
-import { maxCommandBytes } from "../../../src/support/memory.ts";
+import { maxCommandBytes } from "../../../src/support/memory/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 const mebibyte = 1024 * 1024;

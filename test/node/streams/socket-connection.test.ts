@@ -11,7 +11,7 @@ import {
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
 import { streamEnds } from "../../../src/protocol/stream.ts";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { withoutCredit } from "./without-credit.ts";
 
 class TestSocket implements HibernatableSocket {

@@ -6,8 +6,8 @@ import { Pacer, type PacerClock } from "../../../src/node/streams/pacer.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { withoutCredit } from "./without-credit.ts";
 import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
-import { MemoryBudget } from "../../../src/support/memory.ts";
-import { PartsReader } from "../../../src/bytes/parts.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
+import { PartsReader } from "../../../src/support/bytes/parts.ts";
 import { patience } from "../../support/patience.ts";
 
 const clock: PacerClock = {

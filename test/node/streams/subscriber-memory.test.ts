@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { SubscriberMemory } from "../../../src/node/streams/subscriber-memory.ts";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 
 test("long requests of one object leave no room for another, until one closes or the object leaves memory", () => {
   vi.useFakeTimers();

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { MalformedError } from "../../../src/bytes/records.ts";
+import { MalformedError } from "../../../src/support/bytes/records.ts";
 import {
   decodeFrame,
   encodeFrame,

@@ -1,7 +1,7 @@
 /** Tests calls between nodes, and the result for each kind of failure. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import type { MemberSpecification } from "../../../src/protocol/calls.ts";
 import { encodeFrame, type Frame, FrameRefusedError } from "../../../src/node/transport/frame.ts";
 import { PeerCalls } from "../../../src/node/transport/peer-calls.ts";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { maxElectionMs } from "../../../src/settings/timing.ts";
+import { maxElectionMs } from "../../../src/support/settings/timing.ts";
 import { maxTermLead, maxTimeMs, messageError } from "../../../src/node/membership/group-membership.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { AppendEntries, Heartbeat } from "../../../src/raft/message.ts";

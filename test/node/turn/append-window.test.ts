@@ -1,7 +1,7 @@
 /** Tests the memory of the entries that leaders in one isolate have in flight. */
 
 import { expect, test } from "vitest";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { SnapshotGroup, words } from "../snapshot-group.ts";
 
 test("a leader that is short of memory sends little to a silent peer, which catches up later", () => {

@@ -5,7 +5,7 @@ import { ReadSteps } from "../../../src/node/turn/reads.ts";
 import { notLeader } from "../../../src/node/base/refusals.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
-import { MemoryBudget } from "../../../src/support/memory.ts";
+import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { ManualTimers } from "../manual-timers.ts";
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -3,7 +3,7 @@
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import type { Attempt, DueEffect, EffectQueue } from "../../../src/replicated/effects/effects.ts";
-import { isolate, memoryLimitBytes } from "../../../src/support/memory.ts";
+import { isolate, memoryLimitBytes } from "../../../src/support/memory/memory.ts";
 import { patience } from "../../support/patience.ts";
 
 /** Effects by their numbers, in the order of their targets, and the calls that wait for an answer. */

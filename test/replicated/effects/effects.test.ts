@@ -1,7 +1,7 @@
 /** Tests the effects that methods ask for, from their call to their result. */
 
 import { expect, test, vi } from "vitest";
-import { ByteReader } from "../../../src/bytes/records.ts";
+import { ByteReader } from "../../../src/support/bytes/records.ts";
 import { encodePartCommand, encodeResult } from "../../../src/replicated/codec/call-codec.ts";
 import { partNumbers } from "../../../src/replicated/base/parts.ts";
 import { Context } from "../../../src/replicated/machine/command-context.ts";

@@ -6,11 +6,11 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import { encodeText } from "../../../src/bytes/records.ts";
+import { encodeText } from "../../../src/support/bytes/records.ts";
 import { encodeEnvelope } from "../../../src/machines/envelope.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { HostedMachine } from "../../../src/node/contract/internal.ts";
 import type { CommittedCommand } from "../../../src/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";

@@ -1,7 +1,7 @@
 /** Tests the records of commands in the log, also those of an earlier version. */
 
 import { expect, test } from "vitest";
-import { MalformedError } from "../../../src/bytes/records.ts";
+import { MalformedError } from "../../../src/support/bytes/records.ts";
 import { decodeRecord, encodeRecord, type WholeRecord } from "../../../src/replicated/machine/log-record.ts";
 import { encodeValue } from "../../../src/replicated/codec/values.ts";
 import { fromHex } from "../../node/hex.ts";

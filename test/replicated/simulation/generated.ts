@@ -2,7 +2,7 @@
 
 import type { EffectResult, FetchAnswer } from "../../../src/replicated/effects/effect.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ordinarySchema } from "../ordinary-sql.ts";
 import { type Program, type Table, tables } from "./program.ts";

@@ -9,7 +9,7 @@ import { Live } from "../../../src/replicated/sockets/live.ts";
 import { Methods } from "../../../src/replicated/machine/methods.ts";
 import type { MethodsHost } from "../../../src/replicated/machine/methods-host.ts";
 import { Schedules } from "../../../src/replicated/effects/schedules.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { patchGetter, patchMethod } from "../../sim/patch.ts";
 
 export interface Mutant {

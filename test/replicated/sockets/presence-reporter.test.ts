@@ -1,7 +1,7 @@
 /** Tests when a node reports its connections. */
 
 import { expect, test, vi } from "vitest";
-import { ByteReader } from "../../../src/bytes/records.ts";
+import { ByteReader } from "../../../src/support/bytes/records.ts";
 import { PresenceReporter, type Attended } from "../../../src/replicated/sockets/presence-reporter.ts";
 import type { LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";

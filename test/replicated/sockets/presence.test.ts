@@ -1,7 +1,7 @@
 /** Tests who counts as connected, while connections come back at other nodes and nodes are lost. */
 
 import { beforeEach, expect, test } from "vitest";
-import { ByteReader } from "../../../src/bytes/records.ts";
+import { ByteReader } from "../../../src/support/bytes/records.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
 import type { CommandContext } from "../../../src/replicated/base/parts.ts";
 import {

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ByteReader } from "../../../src/bytes/records.ts";
+import { ByteReader } from "../../../src/support/bytes/records.ts";
 import type { CommandContext } from "../../../src/replicated/base/parts.ts";
 import { decodeLiveRequest, encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { Live, type LiveHost } from "../../../src/replicated/sockets/live.ts";

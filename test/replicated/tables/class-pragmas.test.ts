@@ -1,7 +1,7 @@
 /** Tests calls and migrations that switch foreign keys off. */
 
 import { expect, test } from "vitest";
-import { readStatements } from "../../../src/sql/statement.ts";
+import { readStatements } from "../../../src/support/sql/statement.ts";
 import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";

@@ -6,7 +6,7 @@ import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { shareRowids } from "../../../src/replicated/compat/common-rowids.ts";
 import { readWatchedSchema } from "../../../src/replicated/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/replicated/transfer/table-export.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
 import { NodeSql } from "../../support/node-sql.ts";

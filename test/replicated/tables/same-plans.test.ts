@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { encodeRecord } from "../../../src/replicated/machine/log-record.ts";
 import { changeOf } from "../../../src/replicated/tables/recorder.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
 

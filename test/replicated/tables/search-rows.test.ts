@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { TableCopy } from "../../../src/replicated/transfer/table-copy.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";

@@ -16,7 +16,7 @@ import { StoredValues } from "../../../src/replicated/tables/stored-values.ts";
 import { Recorder } from "../../../src/replicated/tables/recorder.ts";
 import { RowCapture } from "../../../src/replicated/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/replicated/codec/values.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";

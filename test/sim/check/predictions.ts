@@ -1,6 +1,6 @@
 /** Compares each result that a leader has predicted with the one that it applies, also after a restart. */
 
-import { equalBytes } from "../../../src/bytes/compare.ts";
+import { equalBytes } from "../../../src/support/bytes/compare.ts";
 import { Applier, type Results } from "../../../src/node/turn/applier.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import { type Insides, patchMethod } from "../patch.ts";

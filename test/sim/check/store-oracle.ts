@@ -9,7 +9,7 @@ import { drawLeaseSequence } from "../../../src/kv/store/lease/leases.ts";
 import { liveRules, originRules } from "../../../src/kv/rules.ts";
 import type { Retention } from "../../../src/kv/retention.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";
-import { equalBytes } from "../../../src/bytes/compare.ts";
+import { equalBytes } from "../../../src/support/bytes/compare.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import { range, text, watchOf } from "../../kv/store/requests.ts";
 import { ReferenceStore } from "../../kv/store/reference.ts";

@@ -1,6 +1,6 @@
 /** The membership of a node with storage in memory. */
 
-import type { Sql, SqlCursor, SqlRow } from "../../../src/sql/sql.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../../src/support/sql/sql.ts";
 import {
   MembershipStorage,
   type Retirement,

@@ -1,7 +1,7 @@
 /** A state machine with a digest of all applied commands, their order and their results. */
 
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
-import type { DigestPart } from "../../../src/sql/digest-tables.ts";
+import type { DigestPart } from "../../../src/support/sql/digest-tables.ts";
 import type { HostedMachine } from "../../../src/node/contract/internal.ts";
 import type { CommittedCommand } from "../../../src/state-machine.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";

@@ -1,6 +1,6 @@
 /** Adds subscriptions to a small store: subscribers receive its newest revision. */
 
-import { ByteReader, ByteWriter } from "../../../src/bytes/records.ts";
+import { ByteReader, ByteWriter } from "../../../src/support/bytes/records.ts";
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
 import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
 import { TimedMachine } from "./timed-machine.ts";

@@ -1,11 +1,11 @@
 /** Steps under the rules of Cloudflare's network: clocks that lag, long work, and peers that hang. */
 
 import { clock, drawSkewed } from "../../../src/emulator/network/rules.ts";
-import { clockMarginMsOf, readTiming } from "../../../src/settings/timing.ts";
+import { clockMarginMsOf, readTiming } from "../../../src/support/settings/timing.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import type { Random } from "../../sim/random.ts";
 import { Breach, type Promised } from "../breach.ts";

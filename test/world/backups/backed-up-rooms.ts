@@ -6,7 +6,7 @@ import { createApp } from "../../../src/app.ts";
 import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, Replicated } from "../../../src/index.ts";
 import { stubOf } from "../../../src/replicated/caller/stub.ts";
 import { scheduled } from "../../../src/scheduled.ts";

@@ -1,9 +1,9 @@
 /** Tests the backup plan with the groups of a user's state machine. */
 
 import { expect, test } from "vitest";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { createApp } from "../../../src/app.ts";
 import { runObjectBackups } from "../../../src/objects/schedule.ts";

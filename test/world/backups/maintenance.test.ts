@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { refuseInMaintenance } from "../../../src/cluster/access/maintenance.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { isLong } from "../../support/extent.ts";
 import { Chat, deployMaintenance, type Kind, kinds, listenTo, PlainRoom, replicated } from "../upgrades/chat.ts";
 import { User } from "../user.ts";

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { watchResponse } from "../../../src/client/watches/watch-response.ts";
 import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
-import { readMembers } from "../../../src/env.ts";
+import { readMembers } from "../../../src/support/settings/env.ts";
 import type { Sink } from "../../../src/node/contract/streams.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { KeyValueNode } from "../../../src/kv-node.ts";
-import { profiles } from "../../../src/settings/timing.ts";
+import { profiles } from "../../../src/support/settings/timing.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";

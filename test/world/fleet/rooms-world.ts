@@ -1,6 +1,6 @@
 /** A Worker with plain rooms, replicated rooms and a bucket, whose versions run side by side. */
 
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { movable, replicate } from "../../../src/index.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { exchange } from "../../system/exchange.ts";

@@ -1,7 +1,7 @@
 /** Moves a fleet of rooms in, backs it up and moves it back, with a bill for each phase. */
 
 import assert from "node:assert/strict";
-import { prices } from "../../../src/support/prices.ts";
+import { prices } from "../../../src/support/platform/prices.ts";
 import { type Bill, dollarsOf } from "../meter.ts";
 import { play } from "../world.ts";
 import { Fleet, inLanes } from "./fleet.ts";

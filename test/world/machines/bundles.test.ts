@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { type RaftGroup, raftGroup } from "../../../src/machines/group.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { platformContext } from "../../system/isolate.ts";
 import { playStories } from "./ledger.ts";

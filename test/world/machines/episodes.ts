@@ -3,7 +3,7 @@
 // oxlint-disable vitest/no-standalone-expect -- tests call them
 
 import { expect } from "vitest";
-import { concatenate } from "../../../src/bytes/records.ts";
+import { concatenate } from "../../../src/support/bytes/records.ts";
 import { ApiError, returning } from "../../../src/cluster/base/errors.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import type { ObjectNode } from "../../../src/machines/admin.ts";

@@ -1,7 +1,7 @@
 /** The library of 0.9.0, for nodes that run beside today's. */
 
 import type { exactlyOnce } from "../../../src/machines/exactly-once.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { type Base, type NodeClass, nodeClassOf } from "./scene.ts";

@@ -6,7 +6,7 @@ import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import type { CommittedCommand } from "../../../src/state-machine.ts";
 import { setNextFormats } from "../../support/next-formats.ts";
 import { playStories } from "./ledger.ts";
-import { readMembers } from "../../../src/env.ts";
+import { readMembers } from "../../../src/support/settings/env.ts";
 import { type Caller, decode, encode, ids, inScene, journal, nodeClassOf, Scene } from "./scene.ts";
 
 const wrapped = nodeClassOf((sql) => exactlyOnce(sql, journal(sql)));

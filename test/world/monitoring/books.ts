@@ -2,7 +2,7 @@
 
 import { createApp } from "../../../src/app.ts";
 import type { DeploymentHealth, RegisteredGroupPage } from "../../../src/client/index.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce, raftGroup, replicas, Replicated } from "../../../src/index.ts";
 import { scheduled } from "../../../src/scheduled.ts";
 import { Invocation } from "../../system/invocation.ts";

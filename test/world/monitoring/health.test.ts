@@ -6,7 +6,7 @@ import { runBackups } from "../../../src/backup/archive/schedule.ts";
 import type { DeploymentHealth } from "../../../src/client/index.ts";
 import { announceHealth } from "../../../src/cluster/health/alerts.ts";
 import { askMonitor } from "../../../src/cluster/base/monitor.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { isLong } from "../../support/extent.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { GroupState } from "../../../src/client/index.ts";
 import { presets } from "../../../src/config/defaults.ts";
-import { profiles } from "../../../src/settings/timing.ts";
+import { profiles } from "../../../src/support/settings/timing.ts";
 import { describeLeaderChange } from "../../../src/support/leader-change.ts";
 import { inProject, type World } from "../world.ts";
 

@@ -6,7 +6,7 @@ import { KeyValueNode } from "../../../src/kv-node.ts";
 import { internalPath, refusalStatus } from "../../../src/protocol/calls.ts";
 import { askStatus } from "../../../src/node/membership/member-record.ts";
 import { callObject } from "../../../src/node/transport/peer-calls.ts";
-import { profiles } from "../../../src/settings/timing.ts";
+import { profiles } from "../../../src/support/settings/timing.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { seeds } from "../../support/extent.ts";
 import { cartClass, User } from "../user.ts";

@@ -5,7 +5,7 @@ import { createApp } from "../../../src/app.ts";
 import { exitCodeOf, messageOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce, KeyValueNode, raftGroup, replicas, Replicated } from "../../../src/index.ts";
 import { env as workerEnv } from "../../fuzz/durable-object.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -7,7 +7,7 @@ import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { connect, type ConnectOptions, type RaftClient } from "../../../src/client/index.ts";
 import { type Layout, presets } from "../../../src/config/defaults.ts";
-import type { Env } from "../../../src/env.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, replicas, replicate, Replicated } from "../../../src/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";

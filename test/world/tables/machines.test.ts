@@ -3,14 +3,14 @@
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
-import { concatenate } from "../../../src/bytes/records.ts";
+import { concatenate } from "../../../src/support/bytes/records.ts";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { exportParts } from "../../../src/objects/dump/export-parts.ts";
 import { sqlDump } from "../../../src/objects/dump/sql-dump.ts";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { collect } from "../../support/collect.ts";
 import { contentOf, drawDatabase, virtualTables } from "../../support/drawn-tables.ts";
 import { seeds } from "../../support/extent.ts";

@@ -5,7 +5,7 @@ import { createApp } from "../../../src/app.ts";
 import { connect, type Fetch, RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { lineRunRules } from "../../../src/kv/rules.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { seeds } from "../../support/extent.ts";

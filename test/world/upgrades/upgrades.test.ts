@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { KeyValueNode } from "../../../src/kv-node.ts";
-import type { Sql } from "../../../src/sql/sql.ts";
+import type { Sql } from "../../../src/support/sql/sql.ts";
 import { monitored, type Operator } from "../monitored.ts";
 
 const objectsOf = ({ world }: Operator) => ["n1", "n2", "n3"].map((id) => world.object(`default/${id}`));

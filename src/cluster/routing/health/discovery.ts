@@ -10,9 +10,9 @@
  */
 
 import { isStartFailure } from "../../../protocol/start-failure.ts";
-import { isLaterFormat } from "../../../bytes/later-format.ts";
+import { isLaterFormat } from "../../../support/bytes/later-format.ts";
 import type { MemberSpecification, NodeStatus } from "../../../protocol/calls.ts";
-import { Deadline } from "../../../support/time.ts";
+import { Deadline } from "../../../support/time/time.ts";
 import type { Target } from "../../access/target.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "../node-client.ts";
 import { type Discovered, firstDiscoveryMs } from "../retry-policy.ts";

@@ -6,7 +6,7 @@
  */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";
-import { isolate, maxOpenRequests } from "../../../support/memory.ts";
+import { isolate, maxOpenRequests } from "../../../support/memory/memory.ts";
 import { ageOf } from "./caller.ts";
 
 /**

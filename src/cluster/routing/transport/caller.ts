@@ -9,7 +9,7 @@
  */
 
 import { maxAttemptMs } from "../../../protocol/calls.ts";
-import { callContext } from "../../../support/observed.ts";
+import { callContext } from "../../../support/platform/observed.ts";
 import type { NodeCall } from "./node-call.ts";
 
 export interface Caller {

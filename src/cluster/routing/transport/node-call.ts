@@ -7,7 +7,7 @@
  */
 
 import type { Position } from "../../base/position.ts";
-import type { Env } from "../../../env.ts";
+import type { Env } from "../../../support/settings/env.ts";
 import {
   type Attempt,
   type Consistency,
@@ -22,13 +22,13 @@ import {
 } from "../../../protocol/calls.ts";
 import type { disputePath } from "../../../protocol/disputes.ts";
 import type { transferPath } from "../../../protocol/machine-exports.ts";
-import { parseJson } from "../../../bytes/json.ts";
+import { parseJson } from "../../../support/json/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
 import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../protocol/platform-refusals.ts";
 import { readStatus } from "../../../protocol/read-status.ts";
 import type { tablesPath } from "../../../protocol/tables.ts";
-import type { Location } from "../../../support/distances.ts";
-import type { AnswerHolder, Share } from "../../../support/memory.ts";
+import type { Location } from "../../../support/platform/distances.ts";
+import type { AnswerHolder, Share } from "../../../support/memory/memory.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export interface KeepAlive {

@@ -13,9 +13,9 @@
  * name it.
  */
 
-import { type Env, systemGroup } from "../../../env.ts";
+import { type Env, systemGroup } from "../../../support/settings/env.ts";
 import { internalPath } from "../../../protocol/calls.ts";
-import { parseJson } from "../../../bytes/json.ts";
+import { parseJson } from "../../../support/json/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../protocol/membership.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring } from "../../base/errors.ts";

@@ -10,10 +10,10 @@
  */
 
 import { groupsNamed, parsePartition, partitionMark } from "../../../client/base/partition-name.ts";
-import { isIdentifier } from "../../../env.ts";
+import { isIdentifier } from "../../../support/settings/env.ts";
 import type { Compare, Operation } from "../../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../../kv/operations.ts";
-import { encodeJson, isObject, parseJson } from "../../../bytes/json.ts";
+import { encodeJson, isObject, parseJson } from "../../../support/json/json.ts";
 import { epochOf } from "../../../protocol/membership.ts";
 import type { Founding } from "../../../protocol/membership.ts";
 import { requireRole } from "../../access/access.ts";

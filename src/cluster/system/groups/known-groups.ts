@@ -9,9 +9,9 @@
 import { parsePartition, type Partition, partitionMark, partitionName } from "../../../client/base/partition-name.ts";
 import { listQuery } from "../../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../../kv/query-codec.ts";
-import { parseJson } from "../../../bytes/json.ts";
-import { BoundedMap } from "../../../support/bounded-map.ts";
-import { mayRememberData } from "../../../support/known-data.ts";
+import { parseJson } from "../../../support/json/json.ts";
+import { BoundedMap } from "../../../support/memory/bounded-map.ts";
+import { mayRememberData } from "../../../support/platform/known-data.ts";
 import { ApiError, notUnderstood } from "../../base/errors.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "../../routing/retry-policy.ts";
 import { SharedLookups } from "../../routing/shared-lookups.ts";

@@ -6,12 +6,12 @@
  * responded, and it is registered in the background.
  */
 
-import { BoundedMap } from "../../../support/bounded-map.ts";
+import { BoundedMap } from "../../../support/memory/bounded-map.ts";
 import { callBucket, listBucket, putText } from "../../base/bucket.ts";
-import { ignoringLock } from "../../../support/bucket-calls.ts";
+import { ignoringLock } from "../../../support/platform/bucket-calls.ts";
 import { logAccess } from "../../base/log.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
-import { type Env, systemGroup } from "../../../env.ts";
+import { type Env, systemGroup } from "../../../support/settings/env.ts";
 import type { KeepAlive } from "../../routing/transport/node-call.ts";
 import { defaultGroup } from "../../access/target.ts";
 import { GroupDirectory } from "./directory.ts";

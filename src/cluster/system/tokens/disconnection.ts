@@ -7,8 +7,8 @@
  */
 
 import { internalPath } from "../../../protocol/calls.ts";
-import { mapInLanes } from "../../../support/lanes.ts";
-import { Deadline, pause } from "../../../support/time.ts";
+import { mapInLanes } from "../../../support/memory/lanes.ts";
+import { Deadline, pause } from "../../../support/time/time.ts";
 import { hasGroup, openingAgeMs } from "../../access/access.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ignoring } from "../../base/errors.ts";

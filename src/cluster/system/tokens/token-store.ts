@@ -7,8 +7,8 @@
  * removes the name from the tokens. A token also stores the epoch of each such group.
  */
 
-import { isIdentifier } from "../../../env.ts";
-import { encodeJson, isObject, parseJson } from "../../../bytes/json.ts";
+import { isIdentifier } from "../../../support/settings/env.ts";
+import { encodeJson, isObject, parseJson } from "../../../support/json/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../../access/access.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../../base/errors.ts";
@@ -27,7 +27,7 @@ import {
   putOperation,
   single,
 } from "../../../kv/operations.ts";
-import { Deadline } from "../../../support/time.ts";
+import { Deadline } from "../../../support/time/time.ts";
 import { isTokenId } from "../../access/secret.ts";
 
 export const tokenPrefix = "tokens/";

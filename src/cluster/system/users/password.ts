@@ -1,7 +1,7 @@
 /** Hashes passwords slowly, and issues the tokens of the users that know them. */
 
-import { encodeHex } from "../../../bytes/hex.ts";
-import { decodeBase64Url, encodeBase64Url } from "../../../bytes/base64.ts";
+import { encodeHex } from "../../../support/bytes/hex.ts";
+import { decodeBase64Url, encodeBase64Url } from "../../../support/bytes/base64.ts";
 import { digestOf, matchesSecret } from "../../access/secret.ts";
 
 /**

@@ -9,7 +9,7 @@
 import { type Access, noQuotas } from "../../access/access.ts";
 import { coversRange, memoryOfRights, type Ranges } from "../../access/ranges.ts";
 import { endOfKeys, type KeyRange, type KeyText, successor } from "../../../kv/key-text.ts";
-import { isObject, parseJson } from "../../../bytes/json.ts";
+import { isObject, parseJson } from "../../../support/json/json.ts";
 import type { StoredPassword } from "./password.ts";
 
 /** A user with this role may do everything in its group. */

@@ -1,8 +1,8 @@
 /** Stores the users and roles of each group in the system group, which is the `store` of each function. */
 
-import { encodeJson } from "../../../bytes/json.ts";
-import { withShare } from "../../../support/memory.ts";
-import { Deadline } from "../../../support/time.ts";
+import { encodeJson } from "../../../support/json/json.ts";
+import { withShare } from "../../../support/memory/memory.ts";
+import { Deadline } from "../../../support/time/time.ts";
 import { ApiError, groupDeleted, notUnderstood } from "../../base/errors.ts";
 import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { StoreClient } from "../../store/store.ts";

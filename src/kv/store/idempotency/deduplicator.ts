@@ -9,7 +9,7 @@
  * the later lines of its sequence, so the store remembers it even if it had no effect.
  */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import { idempotencyRings } from "../../limits.ts";
 import type { Command, Idempotency, Origin, StoreRefusal } from "../../model.ts";
 import { supports } from "../../rules.ts";

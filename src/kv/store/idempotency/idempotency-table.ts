@@ -6,11 +6,11 @@
  * still takes no effect. Successive numbered keys of one client can share a row, which is called a run (`KeyRuns`).
  */
 
-import { AppendedRows } from "../../../sql/insert-rows.ts";
-import type { Sql, SqlRow } from "../../../sql/sql.ts";
+import { AppendedRows } from "../../../support/sql/insert-rows.ts";
+import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { idempotencyWindowMs, repetitionWindowMs } from "../../limits.ts";
 import type { Idempotency } from "../../model.ts";
-import { equalBytes } from "../../../bytes/compare.ts";
+import { equalBytes } from "../../../support/bytes/compare.ts";
 import { fitsRun, type KeyRuns, type Receipt, type RunKind } from "./key-runs.ts";
 import type { Meta } from "../schema.ts";
 

@@ -7,13 +7,13 @@
  * number that orders it within its session.
  */
 
-import { AppendedRows } from "../../../sql/insert-rows.ts";
-import type { Sql, SqlRow } from "../../../sql/sql.ts";
+import { AppendedRows } from "../../../support/sql/insert-rows.ts";
+import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { repetitionWindowMs } from "../../limits.ts";
 import type { Idempotency } from "../../model.ts";
 import type { SessionStatus } from "../../query-model.ts";
 import { supports } from "../../rules.ts";
-import { equalBytes } from "../../../bytes/compare.ts";
+import { equalBytes } from "../../../support/bytes/compare.ts";
 import { ownedBy } from "../../session-id.ts";
 import { noAuthor } from "../mvcc/authors.ts";
 import { deletedResult, type EarlierResult } from "./idempotency-table.ts";

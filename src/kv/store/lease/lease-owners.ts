@@ -1,6 +1,6 @@
 /** Stores which author has granted each lease, and at which revision. */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import type { LeaseId } from "../../model.ts";
 import { noAuthor } from "../mvcc/authors.ts";
 import { ownersVersion } from "../schema.ts";

@@ -7,8 +7,8 @@
  * The tables here can have rows of keys that a pending deletion has deleted, so most reads check the index too.
  */
 
-import { RowHash } from "../../../sql/row-hash.ts";
-import type { Sql, SqlRow } from "../../../sql/sql.ts";
+import { RowHash } from "../../../support/sql/row-hash.ts";
+import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { type KeyBounds, type LeaseId, noLease } from "../../model.ts";
 import type { RenewedLease } from "../../query-model.ts";
 import { bytesPerKey, type KeyIndex } from "../mvcc/key-index.ts";

@@ -5,7 +5,7 @@
  * and its end.
  */
 
-import type { Sql, SqlRow } from "../../../sql/sql.ts";
+import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { type LeaseId, noLease } from "../../model.ts";
 import type { LeaseTerms } from "../../query-model.ts";
 import type { KeyState } from "../mvcc/key-state.ts";

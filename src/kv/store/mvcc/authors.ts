@@ -6,7 +6,7 @@
  * position to the next are a run.
  */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import type { ClusterMs, Update, WallMs } from "../../model.ts";
 import type { History } from "./history.ts";
 import type { PendingDeletions } from "./pending-deletions.ts";

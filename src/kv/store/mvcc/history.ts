@@ -7,8 +7,8 @@
  * index knows, and follows these pointers back. Watches read the rows in the order of their positions.
  */
 
-import type { AppendedRows } from "../../../sql/insert-rows.ts";
-import type { SqlRow } from "../../../sql/sql.ts";
+import type { AppendedRows } from "../../../support/sql/insert-rows.ts";
+import type { SqlRow } from "../../../support/sql/sql.ts";
 import type { LeaseId } from "../../model.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "../../key-text.ts";

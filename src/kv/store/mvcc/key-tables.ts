@@ -5,7 +5,7 @@
  * in steps.
  */
 
-import type { AppendedRows } from "../../../sql/insert-rows.ts";
+import type { AppendedRows } from "../../../support/sql/insert-rows.ts";
 import { bytesFromLatin1, firstKey, type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { LeaseId } from "../../model.ts";
 import { keyTables, liveVersion, type Meta } from "../schema.ts";

@@ -10,7 +10,7 @@
  * deleted.
  */
 
-import type { Sql, SqlRow } from "../../../sql/sql.ts";
+import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { type LeaseId, noLease } from "../../model.ts";
 import { type DeletedRange, DeletedRanges } from "./deleted-ranges.ts";
 import { DeletionFinder, lastIndex } from "./deletion-finder.ts";

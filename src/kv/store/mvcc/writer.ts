@@ -5,7 +5,7 @@
  * write goes to `LargeDeletions` instead.
  */
 
-import { utf8Bytes } from "../../../bytes/records.ts";
+import { utf8Bytes } from "../../../support/bytes/records.ts";
 import { maxKeyBytes } from "../../limits.ts";
 import { type LeaseId, noLease } from "../../model.ts";
 import { supports } from "../../rules.ts";

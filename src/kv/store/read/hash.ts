@@ -1,6 +1,6 @@
 /** Computes a checksum of all keys and values at a revision. */
 
-import { Checksum } from "../../../bytes/checksum.ts";
+import { Checksum } from "../../../support/bytes/checksum.ts";
 import type { History } from "../mvcc/history.ts";
 import { wholeKeyRange } from "../../key-text.ts";
 import type { PastView } from "../mvcc/past-view.ts";

@@ -1,7 +1,7 @@
 /** Holds the items of a result, either as objects or, to save memory in a long list, "packed" in their encoded form. */
 
-import { lazyList } from "../../../bytes/lazy-list.ts";
-import { ByteReader, ByteWriter } from "../../../bytes/records.ts";
+import { lazyList } from "../../../support/bytes/lazy-list.ts";
+import { ByteReader, ByteWriter } from "../../../support/bytes/records.ts";
 import { itemBytes, readItem, writeItem } from "../../codec.ts";
 import type { Item } from "../../model.ts";
 

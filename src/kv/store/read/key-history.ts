@@ -1,6 +1,6 @@
 /** Finds the revisions of a key. */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
 import type { Item } from "../../model.ts";
 import type { HistoryQuery } from "../../query-model.ts";

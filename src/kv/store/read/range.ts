@@ -11,7 +11,7 @@
 
 import type { Item, KeySpan, RangeOperation, RangeResult } from "../../model.ts";
 import type { History } from "../mvcc/history.ts";
-import { compareBytes } from "../../../bytes/compare.ts";
+import { compareBytes } from "../../../support/bytes/compare.ts";
 import { heapBytes, ItemList } from "./item-list.ts";
 import { chunks, itemFrameBytes, itemSteps, knownBytes } from "../mvcc/items.ts";
 import { keyRange, type KeyRange, latin1FromBytes } from "../../key-text.ts";

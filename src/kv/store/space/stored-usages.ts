@@ -1,6 +1,6 @@
 /** Stores the usages of large prefixes, so that a node that starts need not count their keys. */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import { type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { Meta } from "../schema.ts";
 import { usedBytesOf } from "../sizes.ts";

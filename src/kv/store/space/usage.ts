@@ -6,7 +6,7 @@
  * reports each change of a key.
  */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import { detailBytesAt, detailBytesIn, detailBytesOf } from "../sizes.ts";
 import { type Content, exists, type KeyState, valueBytesOf } from "../mvcc/key-state.ts";
 import type { IndexLimits, KeyIndex } from "../mvcc/key-index.ts";

@@ -7,7 +7,7 @@
  * the states from memory (`recent`). `existing` is the SQL condition for keys that are not deleted.
  */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import type { KeyIndex } from "../mvcc/key-index.ts";
 import { boundsOf, isWithin, type KeyRange, latin1FromBytes, successor } from "../../key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "../mvcc/key-state.ts";

@@ -6,7 +6,7 @@
  * refused transaction has written nothing.
  */
 
-import { compareBytes } from "../../../bytes/compare.ts";
+import { compareBytes } from "../../../support/bytes/compare.ts";
 import { maxOperations, maxTxnDepth } from "../../limits.ts";
 import {
   type Compare,

@@ -5,7 +5,7 @@
  * That node closes its sockets with 1012 when it applies a gap in those messages.
  */
 
-import type { Sql } from "../../../sql/sql.ts";
+import type { Sql } from "../../../support/sql/sql.ts";
 import type { Messages, SendingTime } from "../messages.ts";
 
 /** @param sql is recorded */

@@ -3,7 +3,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test } from "vitest";
-import { endOfParts, encodeLengthPrefixed } from "../../../../src/bytes/parts.ts";
+import { endOfParts, encodeLengthPrefixed } from "../../../../src/support/bytes/parts.ts";
 import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../../src/cluster/base/errors.ts";
 import { platformError } from "../../../../src/emulator/network/rules.ts";

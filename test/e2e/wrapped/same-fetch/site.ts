@@ -1,7 +1,7 @@
 /** A class whose `fetch` reports the request that it gets, and responds as the request says. */
 
 import { DurableObject } from "cloudflare:workers";
-import { pause } from "../../../../src/support/time.ts";
+import { pause } from "../../../../src/support/time/time.ts";
 import type { BodyPlan, Reading, ResponsePlan } from "./plans.ts";
 
 export interface Env {

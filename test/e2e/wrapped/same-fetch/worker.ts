@@ -1,8 +1,8 @@
 /** Tells a story to a plain object, a wrapped one or a movable one, and returns what both sides have seen. */
 
 import { movable, replicas, replicate } from "../../../../src/index.ts";
-import { isolate } from "../../../../src/support/memory.ts";
-import { pause } from "../../../../src/support/time.ts";
+import { isolate } from "../../../../src/support/memory/memory.ts";
+import { pause } from "../../../../src/support/time/time.ts";
 import type { BodyPlan, Reading, ResponsePlan } from "./plans.ts";
 import { bodyOf, type Env as SiteEnv, examine, PlainSite, slowMs } from "./site.ts";
 

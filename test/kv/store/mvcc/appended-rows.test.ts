@@ -2,8 +2,8 @@
 
 import { array, assert, constantFrom, integer, property, tuple } from "fast-check";
 import { expect, test } from "vitest";
-import { AppendedRows } from "../../../../src/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/sql/sql.ts";
+import { AppendedRows } from "../../../../src/support/sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/support/sql/sql.ts";
 import { NodeSql } from "../../../support/node-sql.ts";
 
 const columns = ["position", "revision", "value"];

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import type { RangeOperation } from "../../../../src/kv/model.ts";
 import type { Query, QueryAnswer } from "../../../../src/kv/query-model.ts";
-import { AppendedRows } from "../../../../src/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/sql/sql.ts";
+import { AppendedRows } from "../../../../src/support/sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/support/sql/sql.ts";
 import { History, historyColumns } from "../../../../src/kv/store/mvcc/history.ts";
 import { PendingDeletions } from "../../../../src/kv/store/mvcc/pending-deletions.ts";
 import { TestStore, tinyIndex } from "../harness.ts";

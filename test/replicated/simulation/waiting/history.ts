@@ -6,8 +6,8 @@
  */
 
 import { isHalfRestored } from "../../../../src/replicated/base/marks.ts";
-import { hasTable } from "../../../../src/sql/definitions.ts";
-import type { Sql } from "../../../../src/sql/sql.ts";
+import { hasTable } from "../../../../src/support/sql/definitions.ts";
+import type { Sql } from "../../../../src/support/sql/sql.ts";
 
 export const promises = {
   whole: "a turn survives whole or not at all",
