@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { internalOrigin } from "../src/protocol/calls.ts";
+import { internalOrigin } from "../src/node/protocol/calls.ts";
 import { type Activity, activityPath, sumOf } from "./idle/activity.ts";
 import { type LocalCluster, startLocalCluster } from "./lib/local-cluster.ts";
 

@@ -11,7 +11,7 @@ import {
   type Sql,
   type StateMachine,
 } from "../../src/index.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 
 type Item = { id: number; count: number; picture: string };
 

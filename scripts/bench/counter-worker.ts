@@ -2,7 +2,7 @@
 
 import { exactlyOnce, raftGroup, ReplicatedObject } from "../../src/index.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
 
 export class CounterNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {

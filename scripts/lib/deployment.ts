@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { parse } from "smol-toml";
 import { readMembers } from "../../src/support/settings/env.ts";
 import { firstVariables } from "../../src/local/first-variables.ts";
-import type { MemberSpecification } from "../../src/protocol/calls.ts";
+import type { MemberSpecification } from "../../src/node/protocol/calls.ts";
 import { isObject } from "../../src/support/json/json.ts";
 
 export { generateMembers } from "../../src/local/stored-members.ts";

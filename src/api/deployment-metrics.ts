@@ -8,7 +8,7 @@
 import { healthLevels } from "../cluster/health/findings.ts";
 import type { Survey } from "../cluster/health/survey.ts";
 import type { NodeSummary, SurveyedGroup } from "../cluster/health/survey-steps.ts";
-import type { RequestCount, Troubles } from "../protocol/monitor.ts";
+import type { RequestCount, Troubles } from "../node/protocol/monitor.ts";
 import { mergeExpositions, metricFamily, type Sample } from "./exposition.ts";
 
 type Gauges<Subject> = Readonly<Record<string, readonly [help: string, read: (of: Subject) => Value]>>;

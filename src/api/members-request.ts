@@ -1,8 +1,8 @@
 /** Reads the members and the settings of a group, and their changes, from JSON. */
 
 import { isIdentifier, minStoreBytes, regions } from "../support/settings/env.ts";
-import type { MemberSpecification } from "../protocol/calls.ts";
-import type { GroupSettings, RequestedChange } from "../protocol/membership.ts";
+import type { MemberSpecification } from "../node/protocol/calls.ts";
+import type { GroupSettings, RequestedChange } from "../node/protocol/membership.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 import { readOptionalJsonBody } from "./body/json-body.ts";
 import { Fields } from "./body/json-fields.ts";

@@ -9,7 +9,7 @@ import { hasGroup } from "../cluster/access/access.ts";
 import { askMonitor } from "../cluster/base/monitor.ts";
 import { isTokenId } from "../cluster/access/secret.ts";
 import { isGroupName } from "../support/settings/env.ts";
-import { addCount, type RequestCount, sendAfterMs } from "../protocol/monitor.ts";
+import { addCount, type RequestCount, sendAfterMs } from "../node/protocol/monitor.ts";
 import { pause } from "../support/time/time.ts";
 import { callerOf, isAuthorized } from "./auth/caller.ts";
 import { type ApiContext, keepAliveOf, splitPath } from "./group-request.ts";

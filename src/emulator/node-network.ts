@@ -6,7 +6,7 @@
  */
 
 import type { Env } from "../support/settings/env.ts";
-import { internalOrigin } from "../protocol/calls.ts";
+import { internalOrigin } from "../node/protocol/calls.ts";
 import { meetMethod } from "../replicated/codec/claim.ts";
 
 export interface PeerCall {

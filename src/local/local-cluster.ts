@@ -7,7 +7,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkNodeSettings } from "../support/settings/env.ts";
-import { type MemberSpecification, objectName } from "../protocol/calls.ts";
+import { type MemberSpecification, objectName } from "../node/protocol/calls.ts";
 import { withCalmTiming } from "./calm-timing.ts";
 import type { Address } from "./control.ts";
 import { firstVariables } from "./first-variables.ts";

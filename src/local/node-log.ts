@@ -1,6 +1,6 @@
 /** Parses the structured log lines of nodes. */
 
-import type { NodeStatus } from "../protocol/calls.ts";
+import type { NodeStatus } from "../node/protocol/calls.ts";
 
 export interface RoleChange {
   readonly event: "role";

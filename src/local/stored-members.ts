@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { readMembers } from "../support/settings/env.ts";
-import type { MemberSpecification } from "../protocol/calls.ts";
+import type { MemberSpecification } from "../node/protocol/calls.ts";
 import { UsageError } from "./start-options.ts";
 
 /** The regions of `n1` to `n9` in a cluster that is spread over the world. Those of wrangler.toml come first. */

@@ -7,8 +7,8 @@ import { type MemberReport, reportGroup } from "../cluster/members/node-status.t
 import { recoverGroup } from "../cluster/recovery/recovery.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { checkedMembers, pathIn } from "../support/settings/env.ts";
-import type { MemberSpecification, NodeStatus } from "../protocol/calls.ts";
-import { recoveryConfirmation } from "../protocol/membership.ts";
+import type { MemberSpecification, NodeStatus } from "../node/protocol/calls.ts";
+import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */

@@ -8,8 +8,8 @@
 import type { Target } from "../cluster/access/target.ts";
 import { ApiError, returning } from "../cluster/base/errors.ts";
 import { askStatus } from "../cluster/members/node-status.ts";
-import { internalPath, type NodeStatus } from "../protocol/calls.ts";
-import { type ChoiceRequest, disputePath } from "../protocol/disputes.ts";
+import { internalPath, type NodeStatus } from "../node/protocol/calls.ts";
+import { type ChoiceRequest, disputePath } from "../node/protocol/disputes.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
 import { callOnce, explaining, persist } from "./transfer-calls.ts";
 

@@ -4,8 +4,8 @@ import { type Target, within } from "../cluster/access/target.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { CallResult } from "../cluster/routing/transport/node-call.ts";
 import { parseJson } from "../support/json/json.ts";
-import { type Inspection, type RescueRequest, transferPath } from "../protocol/machine-exports.ts";
-import { type DeletedRefusal, memberRecord } from "../protocol/membership.ts";
+import { type Inspection, type RescueRequest, transferPath } from "../node/protocol/machine-exports.ts";
+import { type DeletedRefusal, memberRecord } from "../node/protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
 import { readRecord } from "../cluster/members/recorded-nodes.ts";
 

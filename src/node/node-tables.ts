@@ -8,7 +8,7 @@
  * group's epoch. The object also keeps the location hint with which it was created, because it never moves.
  */
 
-import { epochOf, type StartRequest } from "../protocol/membership.ts";
+import { epochOf, type StartRequest } from "./protocol/membership.ts";
 import { type Configuration, isJoint, members } from "../raft/configuration.ts";
 import { literal } from "../support/sql/table-shape.ts";
 import type { Tables } from "./membership/bootstrap.ts";

@@ -26,7 +26,7 @@ import type { ClusterClient } from "../cluster/client/cluster-client.ts";
 import { replicatedBindings } from "../cluster/health/bindings.ts";
 import { boundClasses, classBindings, hasObjects } from "../cluster/objects/classes.ts";
 import { type Env, hasStore, nodesOf } from "../support/settings/env.ts";
-import type { GroupKind } from "../protocol/calls.ts";
+import type { GroupKind } from "../node/protocol/calls.ts";
 import { clientOf, groupEnvironment, hasClient } from "../cluster/client/binding-clients.ts";
 import { groupOf, isHashedName } from "../replicated/calls/object-names.ts";
 

@@ -2,7 +2,7 @@
 
 import type { Target } from "../cluster/access/target.ts";
 import type { ObjectEntry } from "../node/registry/entries.ts";
-import type { NoticeKey } from "../protocol/machine-exports.ts";
+import type { NoticeKey } from "../node/protocol/machine-exports.ts";
 import type { BackupStatus } from "../replicated/base/replicated-class.ts";
 import type { ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
 

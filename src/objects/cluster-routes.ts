@@ -11,7 +11,7 @@ import { systemGroup } from "../support/settings/env.ts";
 import { probe } from "../kv/operations.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import { chooseNode } from "../machines/choose-node.ts";
-import { recoveryConfirmation } from "../protocol/membership.ts";
+import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { classProbe } from "../replicated/caller/admin.ts";
 import { isBoundName } from "../support/group-name.ts";
 import { type AnyGroupRequest, anyGroupResource } from "./any-group.ts";

@@ -7,8 +7,8 @@ import { readExport, storeExport } from "../machines/export.ts";
 import { type InspectedGroup, inspectGroup, silenceMs } from "../machines/inspection.ts";
 import { restoreGroup } from "../machines/restore.ts";
 import { parseJson } from "../support/json/json.ts";
-import { type ExportRequest, type NoticeKey, transferPath } from "../protocol/machine-exports.ts";
-import { recoveryConfirmation } from "../protocol/membership.ts";
+import { type ExportRequest, type NoticeKey, transferPath } from "../node/protocol/machine-exports.ts";
+import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { clientOf } from "../cluster/client/binding-clients.ts";
 import type { BackupKind, Cover } from "./backup-kind.ts";
 

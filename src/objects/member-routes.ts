@@ -1,9 +1,9 @@
 /** `/cluster/members` and `/cluster/transfer`: changes of a group's members and of its leader. */
 
-import { readStatus } from "../protocol/read-status.ts";
+import { readStatus } from "../node/protocol/read-status.ts";
 import { isIdentifier } from "../support/settings/env.ts";
-import { internalPath, type NodeStatus } from "../protocol/calls.ts";
-import type { ChangeRequest, RequestedChange, TransferAnswer } from "../protocol/membership.ts";
+import { internalPath, type NodeStatus } from "../node/protocol/calls.ts";
+import type { ChangeRequest, RequestedChange, TransferAnswer } from "../node/protocol/membership.ts";
 import { notUnderstood } from "../cluster/base/errors.ts";
 import { idRule, readChanges, readFields, readId } from "../api/members-request.ts";
 import { parseJson } from "../support/json/json.ts";

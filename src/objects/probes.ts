@@ -16,7 +16,7 @@ import { surveyRegistries } from "../cluster/health/registered-groups.ts";
 import { hasMajority, requireSystemGroup } from "../cluster/health/system-health.ts";
 import { isWorking, reportGroup } from "../cluster/members/node-status.ts";
 import { systemTarget } from "../cluster/store/store-target.ts";
-import { internalPath } from "../protocol/calls.ts";
+import { internalPath } from "../node/protocol/calls.ts";
 import { anyGroupRequest, anyGroupResource, type NamedGroup } from "./any-group.ts";
 
 export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];

@@ -16,7 +16,7 @@ import type { ObjectBackup } from "../node/registry/entries.ts";
 import type { Target } from "../cluster/access/target.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
 import { getStream } from "../cluster/streams/export-bucket.ts";
-import { unrestoredText } from "../protocol/machine-exports.ts";
+import { unrestoredText } from "../node/protocol/machine-exports.ts";
 import type { ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type EventBatches, eventStreamResponse } from "../../src/api/event-stream.ts";
-import { maxUntakenMs } from "../../src/protocol/stream.ts";
+import { maxUntakenMs } from "../../src/node/protocol/stream.ts";
 import { EventReader } from "../support/event-reader.ts";
 
 beforeEach(() => void vi.useFakeTimers());

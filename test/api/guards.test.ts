@@ -5,7 +5,7 @@ import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/store/store-target.ts";
 import { type Env, systemGroup } from "../../src/support/settings/env.ts";
-import { monitorObject } from "../../src/protocol/monitor.ts";
+import { monitorObject } from "../../src/node/protocol/monitor.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { faults } from "../cluster/faults.ts";

@@ -1,7 +1,7 @@
 /** Attempts of a write that arrive after the client got the result of a later attempt. */
 
 import { expect, test } from "vitest";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { type Fault, faults, on } from "../cluster/faults.ts";
 import { TestClient } from "./client.ts";
 import { StoreApp } from "./store-client.ts";

@@ -6,9 +6,9 @@ import { accessTo, type Grant } from "../../src/cluster/access/access.ts";
 import { decodeLimitedStream, encodeLimitedStream } from "../../src/cluster/access/access-codec.ts";
 import { ClusterClient, type NodeAnswer } from "../../src/cluster/client/cluster-client.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import { newestRules } from "../../src/kv/rules.ts";
-import type { StreamNode } from "../../src/protocol/stream.ts";
+import type { StreamNode } from "../../src/node/protocol/stream.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());

@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { membershipStatus } from "../../src/cluster/base/errors.ts";
-import { internalPath, type MemberStatus, type RefusalCode } from "../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { internalPath, type MemberStatus, type RefusalCode } from "../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { pause } from "../../src/support/time/time.ts";
 import { failure, TestClient } from "./client.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

@@ -6,7 +6,7 @@ import { GroupDirectory } from "../../src/cluster/system/groups/directory.ts";
 import { systemGroup } from "../../src/support/settings/env.ts";
 import { decodeParts } from "../../src/support/bytes/parts.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { linesOf } from "../backup/backup-client.ts";
 import type { FakeGroup } from "../cluster/fake-group.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

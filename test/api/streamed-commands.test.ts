@@ -10,8 +10,8 @@ import { decodeCommand } from "../../src/kv/command-codec.ts";
 import type { CommandResult, Item } from "../../src/kv/model.ts";
 import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import { encodeResult } from "../../src/kv/result-codec.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
-import type { StreamNode } from "../../src/protocol/stream.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
+import type { StreamNode } from "../../src/node/protocol/stream.ts";
 import { isolate } from "../../src/support/memory/memory.ts";
 import { pause } from "../../src/support/time/time.ts";
 

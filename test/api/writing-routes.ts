@@ -3,7 +3,7 @@
 import { describeOperations } from "../../src/api/openapi/document.ts";
 import { memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 
 export interface Operation {
   readonly method: string;

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, request } from "undici";
 import { decodeBase64 } from "../../src/support/bytes/base64.ts";
-import { internalHeader } from "../../src/protocol/calls.ts";
+import { internalHeader } from "../../src/node/protocol/calls.ts";
 import type { Random } from "../sim/random.ts";
 import { deliveryPath, nodeOf } from "./routed-namespace.ts";
 

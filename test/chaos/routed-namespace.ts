@@ -1,6 +1,6 @@
 /** A Durable Object namespace whose objects run in several processes, connected by the simulated network. */
 
-import { internalOrigin } from "../../src/protocol/calls.ts";
+import { internalOrigin } from "../../src/node/protocol/calls.ts";
 
 /** The path on which a process receives calls from the network. */
 export const deliveryPath = "/chaos/deliver/";

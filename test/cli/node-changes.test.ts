@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { nextReplacementChanges, successorIn } from "../../src/client/administration/node-changes.ts";
 import { survivorsOf } from "../../src/cli/commands/recover.ts";
-import { recoveryOf } from "../../src/support/group-id.ts";
+import { recoveryOf } from "../../src/node/protocol/group-id.ts";
 import { movesOutOf } from "../../src/cli/commands/replace.ts";
 import type { Member, NodeState } from "../../src/client/index.ts";
 

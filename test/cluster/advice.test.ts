@@ -7,7 +7,7 @@ import { advising, ApiError } from "../../src/cluster/base/errors.ts";
 import { lastError } from "../../src/cluster/routing/refusals.ts";
 import { leaderError } from "../../src/cluster/routing/retry-loop.ts";
 import { statusOf } from "../../src/etcd/status.ts";
-import { internalPath, type RefusalCode } from "../../src/protocol/calls.ts";
+import { internalPath, type RefusalCode } from "../../src/node/protocol/calls.ts";
 import { readTree } from "../support/source-tree.ts";
 
 const doubt = "Too late. It may still take effect.";

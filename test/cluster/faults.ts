@@ -1,6 +1,6 @@
 /** Faults of single calls to the nodes of a `FakeGroup`. */
 
-import { internalHeader, internalPath, type RefusalCode, refusalStatus } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath, type RefusalCode, refusalStatus } from "../../src/node/protocol/calls.ts";
 
 /** A call to a node. */
 export interface Call {

@@ -5,7 +5,7 @@ import { nodesWithout } from "./fake-namespace.ts";
 import { errors, platformError } from "../../src/emulator/network/rules.ts";
 import { refuse } from "../../src/node/base/answers.ts";
 import { failedRead } from "../../src/node/base/refusals.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { TestClient } from "../api/client.ts";
 
 let logged: string[] = [];

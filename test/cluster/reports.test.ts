@@ -1,7 +1,7 @@
 /** Tests the reports on the cluster: its nodes, its health and its metrics. */
 
 import { describe, expect, test } from "vitest";
-import { packageVersion } from "../../src/protocol/version.ts";
+import { packageVersion } from "../../src/node/protocol/version.ts";
 import { failure, TestClient } from "../api/client.ts";
 import { FakeNamespace, regionOf } from "./fake-namespace.ts";
 import { faults } from "./faults.ts";

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { lostResult, notProposed } from "../../src/node/base/refusals.ts";
-import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath, refusalStatus } from "../../src/node/protocol/calls.ts";
 import { pause } from "../../src/support/time/time.ts";
 import { TestClient } from "../api/client.ts";
 import { on, positionHeaders } from "./faults.ts";

@@ -1,7 +1,7 @@
 /** Tests etcd's KV service over HTTP, including which fields are left out. */
 
 import { describe, expect, test } from "vitest";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { faults } from "../cluster/faults.ts";
 import { base64, EtcdApp, told } from "./etcd-app.ts";
 

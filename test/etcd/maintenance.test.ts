@@ -10,7 +10,7 @@ import type { UnaryMethod } from "../../src/etcd/method.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { statusOf } from "../../src/etcd/status.ts";
 import { encodeAnswer } from "../../src/kv/query-codec.ts";
-import type { StoreStatus } from "../../src/protocol/calls.ts";
+import type { StoreStatus } from "../../src/node/protocol/calls.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import type { Json } from "./etcd-app.ts";
 

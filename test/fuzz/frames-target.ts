@@ -1,7 +1,7 @@
 /** The fuzz target for frames between nodes: noise, damaged frames, and frames with impossible content. */
 
 import * as fc from "fast-check";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { decodeFrame, encodeFrame } from "../../src/node/transport/frame.ts";
 import type { RoleName } from "../../src/raft/role.ts";
 import { frame as anyFrame } from "../node/arbitraries.ts";

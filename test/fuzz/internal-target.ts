@@ -1,14 +1,14 @@
 /** The fuzz target for calls from the Worker to a node, such as those of another version. */
 
 import * as fc from "fast-check";
-import { maxBatchCommands } from "../../src/protocol/batch.ts";
-import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
+import { maxBatchCommands } from "../../src/node/protocol/batch.ts";
+import { internalHeader, internalPath, refusalStatus } from "../../src/node/protocol/calls.ts";
 import { encodeBase64 } from "../../src/support/bytes/base64.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { encodeQuery } from "../../src/kv/query-codec.ts";
 import { decodeResult } from "../../src/kv/result-codec.ts";
 import { encodeWatchRequest } from "../../src/kv/watch-codec.ts";
-import { type BundledCall, encodeBundle } from "../../src/protocol/bundle.ts";
+import { type BundledCall, encodeBundle } from "../../src/node/protocol/bundle.ts";
 import { encodeParts } from "../../src/support/bytes/parts.ts";
 import * as records from "../kv/record-arbitraries.ts";
 import { byteChange, changeBytes } from "./change-bytes.ts";

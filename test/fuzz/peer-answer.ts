@@ -1,6 +1,6 @@
 /** Checks a node's response to a peer and its state after that. */
 
-import { refusalStatus } from "../../src/protocol/calls.ts";
+import { refusalStatus } from "../../src/node/protocol/calls.ts";
 import type { Outcome } from "./fuzz-target.ts";
 import { unfitForClients } from "./documented-errors.ts";
 import type { SingleNode } from "./single-node.ts";

@@ -1,8 +1,8 @@
 /** Bugs that the fuzzer found, each with the input that shows it. */
 
 import { describe, expect, test, vi } from "vitest";
-import { encodeBundle } from "../../src/protocol/bundle.ts";
-import { internalPath, refusalStatus } from "../../src/protocol/calls.ts";
+import { encodeBundle } from "../../src/node/protocol/bundle.ts";
+import { internalPath, refusalStatus } from "../../src/node/protocol/calls.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
 import { encodePage } from "../../src/support/sql/page-codec.ts";
 import {

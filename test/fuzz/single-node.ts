@@ -1,7 +1,7 @@
 /** A single node in a given role, with simulated peers, which can be reset. */
 
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
 import type { RoleName } from "../../src/raft/role.ts";

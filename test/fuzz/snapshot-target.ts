@@ -1,7 +1,7 @@
 /** The fuzz target for snapshots: damaged, mixed, repeated and reordered pages with right and wrong checksums. */
 
 import * as fc from "fast-check";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import {
   addPage,
   decodePageAnswer,

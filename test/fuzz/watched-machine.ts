@@ -2,7 +2,7 @@
 
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
-import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { VirtualRequest } from "../system/http.ts";
 

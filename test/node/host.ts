@@ -1,7 +1,7 @@
 /** Runs a driver with a manual clock, peers that the test plays, and a journal of all effects. */
 
 import { ApplyDelays } from "../../src/node/metrics/node-metrics.ts";
-import type { CallOutcome, ReadBounds } from "../../src/protocol/calls.ts";
+import type { CallOutcome, ReadBounds } from "../../src/node/protocol/calls.ts";
 import { Driver, type DriverHost, type DriverObserver } from "../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";

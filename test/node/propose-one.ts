@@ -1,7 +1,7 @@
 /** Proposes a single command. */
 
 import type { Driver } from "../../src/node/turn/driver.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 
 export async function proposeOne(
   driver: Driver,

@@ -12,7 +12,7 @@ import type { NodeId } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { defaultOptions } from "../../src/raft/options.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 import { MemoryBudget } from "../../src/support/memory/memory.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { proposeOne } from "./propose-one.ts";

@@ -2,7 +2,7 @@
 
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { NodeSql } from "../support/node-sql.ts";
 

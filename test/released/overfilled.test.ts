@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { JournaledSql } from "../system/journaled-sql.ts";
 import type { Reply } from "../system/record.ts";

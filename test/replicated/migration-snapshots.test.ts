@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { DefinedSnapshots } from "../../src/node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
-import type { CommittedCommand } from "../../src/state-machine.ts";
+import type { CommittedCommand } from "../../src/node/state-machine.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 class Shop extends TestClass {

@@ -1,6 +1,6 @@
 /** A client that sends one request at a time, finds the leader, retries, and sometimes gives up. */
 
-import type { CallOutcome, ReadBounds } from "../../src/protocol/calls.ts";
+import type { CallOutcome, ReadBounds } from "../../src/node/protocol/calls.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import { proposeOne } from "../node/propose-one.ts";
 import { demand, type Rule } from "../../src/lab/checks/violation.ts";

@@ -22,7 +22,7 @@ import {
 } from "../../src/node/transport/snapshot-page.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";
 import type { CallAnswer } from "../../src/node/transport/transport.ts";
-import type { JoinAnswer, JoinRequest } from "../../src/protocol/membership.ts";
+import type { JoinAnswer, JoinRequest } from "../../src/node/protocol/membership.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { Instance } from "./instance.ts";

@@ -1,6 +1,6 @@
 /** Mutants of the store's leases, compactions and watches. */
 
-import type { CommittedCommand } from "../../src/state-machine.ts";
+import type { CommittedCommand } from "../../src/node/state-machine.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
 import type { QueryAnswer } from "../../src/kv/query-model.ts";

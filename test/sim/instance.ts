@@ -4,8 +4,8 @@
 
 import type { Refused } from "../../src/node/base/refusals.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 import { AlarmTimer, MonotonicClock } from "../../src/node/base/timers.ts";
 import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";

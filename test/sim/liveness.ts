@@ -1,6 +1,6 @@
 /** The second phase of a run: a majority is healed, and all pending work must complete. */
 
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { isMember } from "../../src/raft/configuration.ts";
 import { majority } from "../../src/raft/quorum.ts";

@@ -1,6 +1,6 @@
 /** Causes random faults, which may overlap. */
 
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import type { Driver } from "../../src/node/turn/driver.ts";
 import { leaveJoint } from "../../src/raft/configuration-change.ts";
 import { isJoint, isMember } from "../../src/raft/configuration.ts";

@@ -1,6 +1,6 @@
 /** An operator that keeps all nodes in the group: it removes nodes that lost their storage, and adds missing ones. */
 
-import type { ChangeRequest, RequestedChange } from "../../src/protocol/membership.ts";
+import type { ChangeRequest, RequestedChange } from "../../src/node/protocol/membership.ts";
 import { members } from "../../src/raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../src/raft/entry.ts";
 import type { Instance } from "./instance.ts";

@@ -1,8 +1,8 @@
 /** The membership of an instance: the real validator and administration in a simulated host. */
 
 import { RemovalCheck } from "../../src/node/membership/peer-probes.ts";
-import type { Refusal } from "../../src/protocol/calls.ts";
-import type { ChangeRequest, JoinRequest, MembershipStatus } from "../../src/protocol/membership.ts";
+import type { Refusal } from "../../src/node/protocol/calls.ts";
+import type { ChangeRequest, JoinRequest, MembershipStatus } from "../../src/node/protocol/membership.ts";
 import { Administration, type Ended } from "../../src/node/membership/administration.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
 import type { Driver } from "../../src/node/turn/driver.ts";

@@ -1,6 +1,6 @@
 /** The parts that a whole simulation shares. */
 
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
 import type { Checks } from "./check/checks.ts";
 import type { Network } from "./network.ts";

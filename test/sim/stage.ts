@@ -1,6 +1,6 @@
 /** A simulation for hand-written scenarios: a test controls links, elections and requests. */
 
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import type { Entry, NodeId } from "../../src/raft/entry.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { proposeOne } from "../node/propose-one.ts";

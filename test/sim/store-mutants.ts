@@ -1,7 +1,7 @@
 /** Mutants of the key-value store: its idempotency, its index and its transactions. */
 
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { CommittedCommand } from "../../src/state-machine.ts";
+import type { CommittedCommand } from "../../src/node/state-machine.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import type { TxnOperation } from "../../src/kv/model.ts";
 import { Authors } from "../../src/kv/store/mvcc/authors.ts";

@@ -2,7 +2,7 @@
 
 import type { Sink, Subscription } from "../../src/node/contract/streams.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { CommittedCommand, StateMachine } from "../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
 
 /** The request of a subscriber. */
 export interface NumbersRequest {

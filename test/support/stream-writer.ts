@@ -1,6 +1,6 @@
 /** A client that writes over streams of commands, and continues after each of them with the first unanswered command. */
 
-import type { StreamEnd } from "../../src/protocol/stream.ts";
+import type { StreamEnd } from "../../src/node/protocol/stream.ts";
 
 /** The part of a `WebSocket` that it uses. */
 export interface ClientSocket {

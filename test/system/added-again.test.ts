@@ -1,7 +1,7 @@
 /** Tests that a node which is added twice does not take the removal in between for its end. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import type { Rule } from "./network.ts";
 import { SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";

@@ -1,8 +1,8 @@
 /** Tests that nodes which have missed a deletion or a move neither replace their group nor hide it. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { internalPath } from "../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";

@@ -5,7 +5,7 @@ import { KeyValueMachine, type StoreOptions } from "../../src/kv/machine.ts";
 import { decodeResult } from "../../src/kv/result-codec.ts";
 import { defaultIndexLimits } from "../../src/kv/store/mvcc/key-index.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import type { Timeline } from "./timeline.ts";

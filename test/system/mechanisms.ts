@@ -6,7 +6,7 @@ import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Applier } from "../../src/node/turn/applier.ts";
 import { Driver } from "../../src/node/turn/driver.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { ReadIndexQueue } from "../../src/raft/read-index-queue.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { Backoff } from "../../src/support/time/time.ts";

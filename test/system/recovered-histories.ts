@@ -3,7 +3,7 @@
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Node } from "../../src/node/node.ts";
-import type { CommittedCommand } from "../../src/state-machine.ts";
+import type { CommittedCommand } from "../../src/node/state-machine.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { type Change, historyOf } from "./checks/store-changes.ts";
 

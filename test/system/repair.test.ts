@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { Random } from "../sim/random.ts";
 import { extent } from "../support/extent.ts";
 import type { RepairAudit } from "./repair-audit.ts";

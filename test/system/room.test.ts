@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { RaftClient } from "../../src/client/index.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 
 let group: SmallGroup;

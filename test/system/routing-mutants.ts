@@ -3,7 +3,7 @@
 import { QuorumRead } from "../../src/cluster/routing/quorum-read.ts";
 import { ClientRequests } from "../../src/node/calls/client-requests.ts";
 import { WriteAttempts } from "../../src/node/calls/write-attempts.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import { patchGetter, patchMethod } from "../sim/patch.ts";
 import type { Mutant } from "./mutants.ts";
 

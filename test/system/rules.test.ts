@@ -1,7 +1,7 @@
 /** A group keeps its rules when no entry names them: by earlier ones, a repeated batch deletes what it has written. */
 
 import { afterEach, expect, test } from "vitest";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";
 

@@ -8,7 +8,7 @@ import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
 import type { NodeName } from "../../src/node/storage/storage.ts";
 import { parseJson } from "../../src/support/json/json.ts";
-import type { FoundRequest } from "../../src/protocol/membership.ts";
+import type { FoundRequest } from "../../src/node/protocol/membership.ts";
 import { patchMethod } from "../sim/patch.ts";
 import type { Mutant } from "./mutants.ts";
 

@@ -4,7 +4,7 @@ import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import { patchMethod } from "../sim/patch.ts";
 import type { Mutant } from "./mutants.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";

@@ -1,6 +1,6 @@
 /** Virtual time, in which one event happens after another, each with all of its promises. */
 
-import { isAccountLimit, platformRefusalOf } from "../../src/protocol/platform-refusals.ts";
+import { isAccountLimit, platformRefusalOf } from "../../src/node/protocol/platform-refusals.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Event, EventQueue } from "../sim/event-queue.ts";
 import type { Invocation } from "./invocation.ts";

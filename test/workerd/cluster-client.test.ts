@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { ClusterClient, type MessageStream } from "../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../src/cluster/base/errors.ts";
 import type { Target } from "../../src/cluster/access/target.ts";
-import type { NodeStatus } from "../../src/protocol/calls.ts";
+import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";

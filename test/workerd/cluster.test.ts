@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, test } from "vitest";
 import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
-import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../src/node/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, steadyGroup, TestGroup } from "./test-group.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

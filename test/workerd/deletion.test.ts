@@ -2,8 +2,8 @@
 
 import { runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import { internalHeader, internalOrigin, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
-import { memberRecord, recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { internalHeader, internalOrigin, internalPath, type NodeStatus } from "../../src/node/protocol/calls.ts";
+import { memberRecord, recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { faults } from "./faults.ts";
 import { type Answer, bytes, eventually, json, refusalOf, TestGroup } from "./test-group.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

@@ -1,7 +1,7 @@
 /** The faults of groups under test, set by tests and applied by their nodes in the same isolate. */
 
 import type { Env } from "../../src/support/settings/env.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 
 export interface Activity {
   calls: number;

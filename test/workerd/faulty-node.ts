@@ -5,9 +5,9 @@ import { platformError } from "../../src/emulator/network/rules.ts";
 import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
+import type { StateMachine } from "../../src/node/state-machine.ts";
 import { faults } from "./faults.ts";
 
 /** The calls of the current event, including those from its promises and timers. */

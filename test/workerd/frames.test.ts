@@ -1,7 +1,7 @@
 /** Tests how a node handles single frames, with the test as its peer. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../src/node/protocol/calls.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/node/transport/frame.ts";
 import type { Entry } from "../../src/raft/entry.ts";
 import type { AppendEntries, Message, RequestVote } from "../../src/raft/message.ts";

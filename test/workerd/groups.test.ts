@@ -4,7 +4,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, describe, expect, test } from "vitest";
 import { createApp, finishDeletions } from "../../src/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { type ApiAnswer, ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, TestGroup } from "./test-group.ts";

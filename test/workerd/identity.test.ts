@@ -2,7 +2,7 @@
 
 import { runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import { recoveryConfirmation, memberRecord } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation, memberRecord } from "../../src/node/protocol/membership.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";

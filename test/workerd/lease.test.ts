@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, test } from "vitest";
 import type { Timing } from "../../src/support/settings/timing.ts";
-import type { NodeStatus } from "../../src/protocol/calls.ts";
+import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { awake, eventually, TestGroup } from "./test-group.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

@@ -4,7 +4,7 @@ import { runDurableObjectAlarm } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { ApiClient, membersOf } from "./api-client.ts";
 import { faults } from "./faults.ts";
-import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../src/node/protocol/calls.ts";
 import { bytes, calm, eventually, refusalOf, TestGroup } from "./test-group.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { reset } from "../../src/local/plugin-reset.ts";
-import { maxUntakenMs } from "../../src/protocol/stream.ts";
+import { maxUntakenMs } from "../../src/node/protocol/stream.ts";
 import { patience } from "../support/patience.ts";
 import { NumberGroup } from "./number-node.ts";
 import { steady, type TestGroup } from "./test-group.ts";

@@ -2,7 +2,7 @@
 
 import { abortAllDurableObjects } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
-import type { NodeStatus } from "../../src/protocol/calls.ts";
+import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { calm, eventually, TestGroup } from "./test-group.ts";

@@ -5,7 +5,7 @@
  */
 
 import { afterAll, describe, expect, test } from "vitest";
-import { internalHeader, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath, type NodeStatus } from "../../src/node/protocol/calls.ts";
 import { EventReader } from "../support/event-reader.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";

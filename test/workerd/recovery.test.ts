@@ -1,8 +1,8 @@
 /** Tests groups after a forced recovery, with clients that hold earlier responses. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import { internalPath } from "../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { bytes, calm, eventually, json, refusalOf, TestGroup } from "./test-group.ts";

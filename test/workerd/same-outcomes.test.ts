@@ -3,7 +3,7 @@
 /* oxlint-disable unicorn/no-thenable -- `then` is a field of the API */
 
 import { afterEach, expect, test } from "vitest";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";

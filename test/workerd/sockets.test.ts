@@ -3,7 +3,7 @@
 import { evictDurableObject, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { encodeBase64Url } from "../../src/support/bytes/base64.ts";
-import { internalHeader, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
+import { internalHeader, internalPath, type NodeStatus } from "../../src/node/protocol/calls.ts";
 import { maxKeptBytes } from "../../src/node/streams/socket-connection.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";

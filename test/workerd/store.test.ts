@@ -8,7 +8,7 @@ import type { Env } from "../../src/support/settings/env.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup, eventually } from "./test-group.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { internalPath } from "../../src/node/protocol/calls.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 
 afterEach(async () => {

@@ -1,8 +1,8 @@
 /** Tests streams of messages from real nodes: their content and their end. */
 
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { internalHeader, internalOrigin, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { internalHeader, internalOrigin, internalPath, type NodeStatus } from "../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { maxRequestBytes } from "../../src/node/streams/subscribers.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";

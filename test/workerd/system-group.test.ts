@@ -9,7 +9,7 @@ import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/store/store-target.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/kv/operations.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { faults } from "./faults.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import type { RowFilter } from "../../src/protocol/tables.ts";
+import type { RowFilter } from "../../src/node/protocol/tables.ts";
 import { readRowsPage } from "../../src/node/tables/row-pages.ts";
 import { maxExaminedRows } from "../../src/node/tables/row-scan.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";

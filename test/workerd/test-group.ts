@@ -15,7 +15,7 @@ import {
   objectName,
   type Refusal,
   refusalStatus,
-} from "../../src/protocol/calls.ts";
+} from "../../src/node/protocol/calls.ts";
 import { decodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { fingerprintBytes, type OperationResult } from "../../src/kv/model.ts";

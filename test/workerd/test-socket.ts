@@ -1,7 +1,7 @@
 /** A WebSocket to one node, as the Worker opens it for a client. */
 
 import { encodeBase64Url } from "../../src/support/bytes/base64.ts";
-import { internalHeader, internalOrigin, internalPath } from "../../src/protocol/calls.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../src/node/protocol/calls.ts";
 import { type NumbersRequest, numbersRequest } from "../support/number-machine.ts";
 import type { NumberGroup } from "./number-node.ts";
 import { eventually, text } from "./test-group.ts";

@@ -1,6 +1,6 @@
 /** A stream from one node, opened and read like the Worker's. */
 
-import { internalHeader, internalOrigin, internalPath } from "../../src/protocol/calls.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../src/node/protocol/calls.ts";
 import { PartsReader } from "../../src/support/bytes/parts.ts";
 import { type NumbersRequest, numbersRequest } from "../support/number-machine.ts";
 import type { NumberGroup } from "./number-node.ts";

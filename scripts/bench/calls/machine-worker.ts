@@ -3,7 +3,7 @@
 import { ClusterClient, exactlyOnce, raftGroup, readMembers, ReplicatedObject } from "../../../src/index.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { addOne, createCounter, totalOf } from "./counter.ts";
 import { metered } from "./meter.ts";
 

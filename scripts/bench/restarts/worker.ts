@@ -3,7 +3,7 @@
 import { DurableObject, env as bindings } from "cloudflare:workers";
 import { commits } from "../../../src/emulator/network/rules.ts";
 import { replicas, replicate } from "../../../src/index.ts";
-import { objectName } from "../../../src/protocol/calls.ts";
+import { objectName } from "../../../src/node/protocol/calls.ts";
 
 class Orders extends DurableObject {
   constructor(ctx: DurableObjectState, env: Cloudflare.Env) {

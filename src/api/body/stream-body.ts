@@ -6,7 +6,7 @@
  * whose client lags is ended with an error.
  */
 
-import { maxUntakenMs } from "../../protocol/stream.ts";
+import { maxUntakenMs } from "../../node/protocol/stream.ts";
 import { isolate, smallBytes } from "../../support/memory/memory.ts";
 import { maxLagMs, minBytesPerMs, outOfMemory } from "./request-memory.ts";
 

@@ -1,6 +1,6 @@
 /** Describes the routes that show the tables of objects and state machines, for the OpenAPI document. */
 
-import { operators } from "../../protocol/tables.ts";
+import { operators } from "../../node/protocol/tables.ts";
 import {
   boolean,
   described,

@@ -7,7 +7,7 @@
  */
 
 import { objectBytes } from "../../support/json/json-limits.ts";
-import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
+import { maxBatchBytes, maxBatchCommands } from "../../node/protocol/batch.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
 import { mapYielding } from "../../support/time/time.ts";
 import type { GroupRequest } from "../group-request.ts";

@@ -9,8 +9,8 @@
  * tokens for the old one must not work in the new one.
  */
 
-import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
-import type { ChangeRequest } from "../../protocol/membership.ts";
+import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
+import type { ChangeRequest } from "../../node/protocol/membership.ts";
 import { Deadline, pause } from "../../support/time/time.ts";
 import { mapInLanes } from "../../support/memory/lanes.ts";
 import { callerOf } from "../auth/caller.ts";

@@ -20,7 +20,7 @@ import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { MemberSpecification } from "../../node/protocol/calls.ts";
 import { withScheduledMemory } from "../archive-memory.ts";
 import { Archive, isWhole, otherBackupText } from "./archive.ts";
 import { type Backup, hasPresentFormat, hasState, lastOf } from "./backup.ts";

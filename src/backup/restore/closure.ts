@@ -3,7 +3,7 @@
 import { hasCode } from "../../cluster/base/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import type { Target } from "../../cluster/access/target.ts";
-import type { GroupMarks } from "../../protocol/membership.ts";
+import type { GroupMarks } from "../../node/protocol/membership.ts";
 import { changeRecords } from "./target-records.ts";
 
 /** Lets the calls of a restore reach a group that awaits it. */

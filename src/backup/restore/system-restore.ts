@@ -27,7 +27,7 @@ import type { Compare } from "../../kv/model.ts";
 import { keyHas, keysWithPrefix } from "../../kv/operations.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
 import { encodeJson } from "../../support/json/json.ts";
-import { memberRecord } from "../../protocol/membership.ts";
+import { memberRecord } from "../../node/protocol/membership.ts";
 import { Archive } from "../archive/archive.ts";
 import { hasContent, visitItems } from "../import/comparison.ts";
 import type { DumpedEntry } from "../format/dump.ts";

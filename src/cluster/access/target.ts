@@ -6,7 +6,7 @@
 
 import { type Env, isIdentifier, readMembers } from "../../support/settings/env.ts";
 import { ownText } from "../../support/memory/own-text.ts";
-import type { LibraryMachine, MemberSpecification } from "../../protocol/calls.ts";
+import type { LibraryMachine, MemberSpecification } from "../../node/protocol/calls.ts";
 import { ApiError } from "../base/errors.ts";
 import type { AnswerHolder } from "../../support/memory/memory.ts";
 import { Deadline } from "../../support/time/time.ts";

@@ -1,6 +1,6 @@
 /** Errors of the public API: their codes and HTTP statuses. */
 
-import type { MembershipRefusalCode } from "../../protocol/membership.ts";
+import type { MembershipRefusalCode } from "../../node/protocol/membership.ts";
 import { logAccess } from "./log.ts";
 import type { Position } from "./position.ts";
 import { type Advice, type ErrorMessage, plainAdvice, spell } from "./advice.ts";

@@ -7,9 +7,9 @@
  */
 
 import { type Env, inJurisdiction, readMembers } from "../../support/settings/env.ts";
-import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";
-import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
-import type { RegistryCall } from "../../protocol/registry.ts";
+import { internalHeader, internalOrigin, objectName } from "../../node/protocol/calls.ts";
+import { type MonitorCall, monitorObject } from "../../node/protocol/monitor.ts";
+import type { RegistryCall } from "../../node/protocol/registry.ts";
 import { withTimeout } from "../../support/time/time.ts";
 
 const defaultTimeoutMs = 2000;

@@ -5,8 +5,8 @@
  * that does not know the call.
  */
 
-import { internalPath } from "../../protocol/calls.ts";
-import { readChangeRequest, readTransferRequest, unknownFields } from "../../protocol/change-requests.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
+import { readChangeRequest, readTransferRequest, unknownFields } from "../../node/protocol/change-requests.ts";
 import { ApiError } from "../base/errors.ts";
 
 /** Throws `invalid_parameter` for what every leader would refuse, and for unknown fields, which a leader would ignore. */

@@ -7,8 +7,8 @@
 
 import { encodeParts } from "../../support/bytes/parts.ts";
 import { unlessMalformed } from "../../support/bytes/records.ts";
-import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
-import { type CallOutcome, internalPath, maxAttemptMs } from "../../protocol/calls.ts";
+import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../node/protocol/batch.ts";
+import { type CallOutcome, internalPath, maxAttemptMs } from "../../node/protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { ApiError, notUnderstood } from "../base/errors.ts";

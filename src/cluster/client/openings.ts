@@ -1,6 +1,6 @@
 /** Finds a node that opens a connection, for a watch or for commands. */
 
-import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
+import { internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
 import type { Target } from "../access/target.ts";
 import { notUnderstood, withPeriod } from "../base/errors.ts";
 import { findMember } from "../members/all-members.ts";

@@ -1,6 +1,11 @@
 /** Sends reads that nodes other than the leader can serve. */
 
-import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
+import {
+  type Consistency,
+  internalPath,
+  type MemberSpecification,
+  type ReadBounds,
+} from "../../node/protocol/calls.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { countdown, type Target } from "../access/target.ts";
 import { ApiError } from "../base/errors.ts";

@@ -7,10 +7,10 @@
  */
 
 import { unlessMalformed } from "../../support/bytes/records.ts";
-import { decodeOutcomes } from "../../protocol/batch.ts";
-import { internalPath } from "../../protocol/calls.ts";
-import { memberRecord } from "../../protocol/membership.ts";
-import { tablesPath } from "../../protocol/tables.ts";
+import { decodeOutcomes } from "../../node/protocol/batch.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
+import { memberRecord } from "../../node/protocol/membership.ts";
+import { tablesPath } from "../../node/protocol/tables.ts";
 import { type ApiError, inDoubt } from "../base/errors.ts";
 import { type CallResult, type NodeCall, retriedPaths } from "../routing/transport/node-call.ts";
 

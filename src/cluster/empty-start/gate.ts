@@ -11,8 +11,8 @@
 
 import { defaultGroup } from "../access/target.ts";
 import { placementError } from "../../support/settings/env.ts";
-import type { NodeStatus, Refusal } from "../../protocol/calls.ts";
-import type { GroupMarks } from "../../protocol/membership.ts";
+import type { NodeStatus, Refusal } from "../../node/protocol/calls.ts";
+import type { GroupMarks } from "../../node/protocol/membership.ts";
 import { awaitUpTo } from "../../support/time/time.ts";
 import { bucketIsSilent, findObstacle, type Clearance, type Surroundings, unfinishedRestore } from "./obstacles.ts";
 

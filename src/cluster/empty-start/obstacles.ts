@@ -19,8 +19,8 @@ import { readAccessSettings } from "../access/access-settings.ts";
 import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
-import { internalPath, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
-import { readStatus } from "../../protocol/read-status.ts";
+import { internalPath, type NodeStatus, type Refusal } from "../../node/protocol/calls.ts";
+import { readStatus } from "../../node/protocol/read-status.ts";
 import { awaitUpTo } from "../../support/time/time.ts";
 import { listBucket } from "../base/bucket.ts";
 

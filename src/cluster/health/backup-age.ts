@@ -4,7 +4,7 @@ import type { BackupNote } from "../../backup/archive/outcomes.ts";
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
-import { epochOf } from "../../protocol/membership.ts";
+import { epochOf } from "../../node/protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
 import { readBackupPlan } from "../base/backup-plan.ts";
 import { isPlanned } from "../store/planned-groups.ts";

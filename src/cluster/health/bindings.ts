@@ -7,9 +7,9 @@
  */
 
 import { type Env, hasStore, inJurisdiction, readClasses, readMembers } from "../../support/settings/env.ts";
-import { type GroupKind, objectName } from "../../protocol/calls.ts";
-import { monitorObject } from "../../protocol/monitor.ts";
-import type { ClassDescription } from "../../protocol/registry.ts";
+import { type GroupKind, objectName } from "../../node/protocol/calls.ts";
+import { monitorObject } from "../../node/protocol/monitor.ts";
+import type { ClassDescription } from "../../node/protocol/registry.ts";
 import { askMonitor } from "../base/monitor.ts";
 import { maxStatusMs } from "../members/node-status.ts";
 import { boundClasses, classBindings, hasObjects } from "../objects/classes.ts";

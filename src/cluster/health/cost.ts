@@ -1,7 +1,7 @@
 /** Turns the usage that the nodes of a group have counted into dollars, beside those of one plain Durable Object. */
 
-import type { NodeStatus } from "../../protocol/calls.ts";
-import { monthStartMs, type NodeUsage } from "../../protocol/monitor.ts";
+import type { NodeStatus } from "../../node/protocol/calls.ts";
+import { monthStartMs, type NodeUsage } from "../../node/protocol/monitor.ts";
 import { prices } from "../../support/platform/prices.ts";
 
 export type GroupUsage = readonly (NodeUsage & { readonly bytes: number })[];

@@ -1,7 +1,7 @@
 /** The state of a group and its nodes, in the form of `GET /cluster`. */
 
-import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
-import { awaitsImport } from "../../protocol/membership.ts";
+import type { Divergence, MemberRole, NodeStatus } from "../../node/protocol/calls.ts";
+import { awaitsImport } from "../../node/protocol/membership.ts";
 import type { GroupReport, MemberReport } from "../members/node-status.ts";
 
 /**

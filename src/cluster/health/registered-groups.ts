@@ -6,7 +6,7 @@
  */
 
 import type { Env } from "../../support/settings/env.ts";
-import type { GroupKind } from "../../protocol/calls.ts";
+import type { GroupKind } from "../../node/protocol/calls.ts";
 import {
   type CheckResult,
   type Fault,
@@ -14,7 +14,7 @@ import {
   type RegistrySummary,
   maxReportedTextLength,
   startSteps,
-} from "../../protocol/registry.ts";
+} from "../../node/protocol/registry.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { groupTarget } from "../access/target.ts";

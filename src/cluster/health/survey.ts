@@ -12,10 +12,10 @@
 
 import { type Env, isIdentifier, systemGroup } from "../../support/settings/env.ts";
 import { listQuery } from "../../kv/operations.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { maxIdleAgeMs } from "../../protocol/monitor.ts";
-import { versionOf } from "../../protocol/version.ts";
+import { maxIdleAgeMs } from "../../node/protocol/monitor.ts";
+import { versionOf } from "../../node/protocol/version.ts";
 import { plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";

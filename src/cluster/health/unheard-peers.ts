@@ -1,6 +1,6 @@
 /** Finds the nodes that respond to clients, but not to their leader. */
 
-import type { NodeStatus } from "../../protocol/calls.ts";
+import type { NodeStatus } from "../../node/protocol/calls.ts";
 import { pause } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";

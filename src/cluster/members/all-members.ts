@@ -1,7 +1,7 @@
 /** Calls all members of a group, for a report or to look one up. */
 
 import { isIdentifier } from "../../support/settings/env.ts";
-import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
+import { internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
 import { withShare } from "../../support/memory/memory.ts";
 import { Deadline, pause } from "../../support/time/time.ts";
 import { ApiError, type ErrorCode } from "../base/errors.ts";

@@ -6,13 +6,13 @@
  */
 
 import { isLaterFormat } from "../../support/bytes/later-format.ts";
-import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
-import { isStartFailure } from "../../protocol/start-failure.ts";
+import { internalPath, type MemberSpecification, type NodeStatus } from "../../node/protocol/calls.ts";
+import { isStartFailure } from "../../node/protocol/start-failure.ts";
 import { pause } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { groupDeleted } from "../base/errors.ts";
 import { type CallResult, type GroupStatus, type NodeCall, statusIn } from "../routing/transport/node-call.ts";
-import { readStatus } from "../../protocol/read-status.ts";
+import { readStatus } from "../../node/protocol/read-status.ts";
 import type { NodeAttempt } from "../routing/node-client.ts";
 import { noAnswer } from "./all-members.ts";
 import { type Target, within } from "../access/target.ts";

@@ -1,6 +1,6 @@
 /** Founds a group on its first nodes, and moves a group to the wanted nodes. */
 
-import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
+import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../node/protocol/calls.ts";
 import {
   type ChangeRequest,
   epochOf,
@@ -8,7 +8,7 @@ import {
   type FoundRequest,
   regionConflict,
   type RequestedChange,
-} from "../../protocol/membership.ts";
+} from "../../node/protocol/membership.ts";
 import { pause } from "../../support/time/time.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError, ignoring, withPeriod } from "../base/errors.ts";

@@ -1,9 +1,9 @@
 /** Finds every node that may have a group's data, from the members and from the record of members beside them. */
 
 import { identifiersIn } from "../../support/settings/env.ts";
-import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { epochOf, type EpochRequest, memberRecord } from "../../protocol/membership.ts";
+import { epochOf, type EpochRequest, memberRecord } from "../../node/protocol/membership.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ignoring } from "../base/errors.ts";
 import { regionalRecords } from "../routing/node-client.ts";

@@ -8,7 +8,7 @@
  * running the old group beside the new one.
  */
 
-import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
+import { internalPath, type MemberSpecification, type NodeStatus } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import {
   type DeletedRefusal,
@@ -17,8 +17,8 @@ import {
   startMsAfter,
   startMsOf,
   type StartRequest,
-} from "../../protocol/membership.ts";
-import { readStatus } from "../../protocol/read-status.ts";
+} from "../../node/protocol/membership.ts";
+import { readStatus } from "../../node/protocol/read-status.ts";
 import type { Target } from "../access/target.ts";
 import { ApiError } from "../base/errors.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";

@@ -7,7 +7,7 @@
  * a newer log.
  */
 
-import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import {
   epochOf,
@@ -15,7 +15,7 @@ import {
   type RecoverAnswer,
   type RecoverRequest,
   recoveryConfirmation,
-} from "../../protocol/membership.ts";
+} from "../../node/protocol/membership.ts";
 import { awaitUpTo, Backoff } from "../../support/time/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";

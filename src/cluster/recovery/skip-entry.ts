@@ -13,7 +13,7 @@ import {
   type SkipAnswer,
   type SkippedEntries,
   type SkipRequest,
-} from "../../protocol/calls.ts";
+} from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";

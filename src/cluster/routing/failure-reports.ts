@@ -11,7 +11,7 @@ import {
   type RegistryReport,
   repeatReportMs,
   reportPausesMs,
-} from "../../protocol/registry.ts";
+} from "../../node/protocol/registry.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { pause } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";

@@ -6,8 +6,8 @@
  * new search begins while their budget is used up.
  */
 
-import { internalPath } from "../../protocol/calls.ts";
-import { memberRecord } from "../../protocol/membership.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
+import { memberRecord } from "../../node/protocol/membership.ts";
 import { isolate, type Share } from "../../support/memory/memory.ts";
 import type { NodeCall } from "./transport/node-call.ts";
 

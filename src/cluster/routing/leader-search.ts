@@ -9,9 +9,9 @@
  * hearsay, and only a call that may be repeated relies on it.
  */
 
-import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
-import { epochOf } from "../../protocol/membership.ts";
-import { isOwnLimit } from "../../protocol/platform-refusals.ts";
+import { internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
+import { epochOf } from "../../node/protocol/membership.ts";
+import { isOwnLimit } from "../../node/protocol/platform-refusals.ts";
 import { Deadline } from "../../support/time/time.ts";
 import type { Target } from "../access/target.ts";
 import { askForLeader } from "./health/discovery.ts";

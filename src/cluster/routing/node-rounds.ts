@@ -10,7 +10,7 @@
  * although there is a proof is stranded, and later reads avoid it.
  */
 
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { MemberSpecification } from "../../node/protocol/calls.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { promptMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";

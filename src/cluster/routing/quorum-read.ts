@@ -8,8 +8,8 @@
  */
 
 import { equalBytes } from "../../support/bytes/compare.ts";
-import { internalPath } from "../../protocol/calls.ts";
-import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../protocol/quorum-read.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
+import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../node/protocol/quorum-read.ts";
 import { routesWith } from "../../support/settings/timing.ts";
 import type { Target } from "../access/target.ts";
 import { isVoter, walkMembers } from "./health/member-walk.ts";

@@ -6,10 +6,10 @@
  * client gets if the time runs out.
  */
 
-import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
-import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
+import type { Refusal, RefusalCode } from "../../node/protocol/calls.ts";
+import { isAccountLimit, platformRefusalOf } from "../../node/protocol/platform-refusals.ts";
 import { type ErrorCode, isMembershipRefusal, withPeriod } from "../base/errors.ts";
-import { overrideEnding, overrides } from "../../protocol/membership.ts";
+import { overrideEnding, overrides } from "../../node/protocol/membership.ts";
 import type { ErrorMessage } from "../base/advice.ts";
 
 /** The reason for a failed attempt that may be retried. */

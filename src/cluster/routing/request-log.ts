@@ -5,7 +5,7 @@
  * latest lines go to the monitor, which collects them from all isolates.
  */
 
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { MemberSpecification } from "../../node/protocol/calls.ts";
 import {
   addTrouble,
   maxRecentLines,
@@ -13,8 +13,8 @@ import {
   type RequestLine,
   sendAfterMs,
   type Troubles,
-} from "../../protocol/monitor.ts";
-import type { RegistryCall } from "../../protocol/registry.ts";
+} from "../../node/protocol/monitor.ts";
+import type { RegistryCall } from "../../node/protocol/registry.ts";
 import { pause } from "../../support/time/time.ts";
 import { logAccess } from "../base/log.ts";
 import { ApiError, type ErrorCode } from "../base/errors.ts";

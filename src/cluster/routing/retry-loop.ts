@@ -14,8 +14,8 @@ import {
   keylessMark,
   type MemberSpecification,
   type ReadBounds,
-} from "../../protocol/calls.ts";
-import type { RequestLine } from "../../protocol/monitor.ts";
+} from "../../node/protocol/calls.ts";
+import type { RequestLine } from "../../node/protocol/monitor.ts";
 import { routesWith } from "../../support/settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded } from "../base/errors.ts";

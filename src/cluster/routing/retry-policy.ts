@@ -6,10 +6,10 @@
  * way.
  */
 
-import { isStartFailure } from "../../protocol/start-failure.ts";
+import { isStartFailure } from "../../node/protocol/start-failure.ts";
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../support/bytes/later-format.ts";
-import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
-import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
+import { internalPath, maxAttemptMs, type MemberSpecification } from "../../node/protocol/calls.ts";
+import type { PlatformRefusal } from "../../node/protocol/platform-refusals.ts";
 import { isSettingError } from "../../support/settings/setting-error.ts";
 import { withPeriod } from "../base/errors.ts";
 import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";

@@ -6,8 +6,8 @@
  * WebSocket is only opened here, and is passed on to the client.
  */
 
-import { internalHeader, type MemberSpecification } from "../../protocol/calls.ts";
-import { storagesHeader } from "../../protocol/stream.ts";
+import { internalHeader, type MemberSpecification } from "../../node/protocol/calls.ts";
+import { storagesHeader } from "../../node/protocol/stream.ts";
 import { encodeBase64Url } from "../../support/bytes/base64.ts";
 import { smallBytes } from "../../support/memory/memory.ts";
 import { pause } from "../../support/time/time.ts";

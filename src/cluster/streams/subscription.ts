@@ -5,7 +5,7 @@
  * new request (`resume`), and opens that at the next node.
  */
 
-import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
+import type { Consistency, ReadBounds } from "../../node/protocol/calls.ts";
 import type { Slot } from "../../support/memory/slots.ts";
 import { Backoff } from "../../support/time/time.ts";
 import { ApiError } from "../base/errors.ts";

@@ -7,7 +7,7 @@
  * at once.
  */
 
-import { objectName } from "../../protocol/calls.ts";
+import { objectName } from "../../node/protocol/calls.ts";
 import { nodeClocks, reportAddress, type TimeReport, wakeAddress } from "./objects.ts";
 import type { KnownNode } from "./state.ts";
 import { clockState } from "./wall-clock.ts";

@@ -4,7 +4,7 @@
  * Loading this module patches `Date` and `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
  */
 
-import { intercept } from "../../sandbox/global-patch.ts";
+import { intercept } from "../../node/sandbox/global-patch.ts";
 import { type ClockState, stateGlobal } from "./state.ts";
 
 export const clockState = (Reflect.get(globalThis, stateGlobal) as ClockState | undefined) ?? { aheadMs: 0, nodes: {} };

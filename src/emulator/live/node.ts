@@ -9,7 +9,7 @@ import { withOwnBinding } from "../../node/base/own-binding.ts";
 import { machinePaths } from "../../node/calls/client-calls.ts";
 import { runningNode } from "../../node/replicated-object.ts";
 import { decodeFrame } from "../../node/transport/frame.ts";
-import { internalHeader, internalOrigin, internalPath } from "../../protocol/calls.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../node/protocol/calls.ts";
 import type { Message } from "../../raft/message.ts";
 import { ClassObject } from "../../replicated/class-object.ts";
 import { meetMethod } from "../../replicated/codec/claim.ts";

@@ -10,7 +10,7 @@ import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { askStatus } from "../../cluster/members/node-status.ts";
 import { nodesOf } from "../../support/settings/env.ts";
 import type { Node } from "../../node/node.ts";
-import { type NodeStatus, objectName } from "../../protocol/calls.ts";
+import { type NodeStatus, objectName } from "../../node/protocol/calls.ts";
 import { Deadline, pause } from "../../support/time/time.ts";
 
 const steeringAddress = "https://live.internal/steer";

@@ -6,7 +6,7 @@
  */
 
 import { type Found, foundIn } from "../../cluster/base/answers.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { NodeQuery } from "../../cluster/client/cluster-client.ts";
 import { reportGroup } from "../../cluster/members/node-status.ts";

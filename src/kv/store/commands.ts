@@ -9,7 +9,7 @@
  * afterwards, on the node whose caller waits.
  */
 
-import type { LateSteps } from "../../state-machine.ts";
+import type { LateSteps } from "../../node/state-machine.ts";
 import { maxLeases, waiterMarginMs } from "../limits.ts";
 import {
   type CommandBody,

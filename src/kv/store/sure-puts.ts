@@ -6,7 +6,7 @@
  * it, which the tables don't show yet.
  */
 
-import type { CommittedCommand } from "../../state-machine.ts";
+import type { CommittedCommand } from "../../node/state-machine.ts";
 import { type Command, noLease, type PutOperation, type Revisions, type TxnOperation } from "../model.ts";
 import { encodeResult } from "../result-codec.ts";
 import type { Commands } from "./commands.ts";

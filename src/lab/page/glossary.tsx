@@ -1,7 +1,7 @@
 /** Explains Raft and the page's words to a visitor that has not read the paper. */
 
 import type { VNode } from "preact";
-import { packageVersion } from "../../protocol/version.ts";
+import { packageVersion } from "../../node/protocol/version.ts";
 
 const words = {
   Log: "A list of entries, numbered by index. Raft keeps the logs of all nodes equal, so that all apply the same writes in the same order.",

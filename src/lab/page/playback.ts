@@ -5,7 +5,7 @@
  */
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { packageVersion } from "../../protocol/version.ts";
+import { packageVersion } from "../../node/protocol/version.ts";
 import { limits, linkOf, type Plan, planOf, startOf } from "../run/plan.ts";
 import { Run } from "../run/run.ts";
 import type { Scene } from "../run/scene.ts";

@@ -6,7 +6,7 @@
  * those actions reproduce the whole state. Free play is a story of one step that only creates a group.
  */
 
-import { packageVersion } from "../../protocol/version.ts";
+import { packageVersion } from "../../node/protocol/version.ts";
 import { freePlay, type Story } from "./story.ts";
 
 export interface Action {

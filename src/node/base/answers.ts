@@ -8,18 +8,12 @@
 
 import { endOfParts } from "../../support/bytes/parts.ts";
 import { ByteWriter } from "../../support/bytes/records.ts";
-import { encodeBundledAnswer } from "../../protocol/bundle.ts";
-import {
-  type CallOutcome,
-  internalHeader,
-  largeAnswerBytes,
-  type Refusal,
-  refusalStatus,
-} from "../../protocol/calls.ts";
-import type { DeletedRefusal } from "../../protocol/membership.ts";
+import { encodeBundledAnswer } from "../protocol/bundle.ts";
+import { type CallOutcome, internalHeader, largeAnswerBytes, type Refusal, refusalStatus } from "../protocol/calls.ts";
+import type { DeletedRefusal } from "../protocol/membership.ts";
 import { isolate } from "../../support/memory/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
-import { maxUntakenMs } from "../../protocol/stream.ts";
+import { maxUntakenMs } from "../protocol/stream.ts";
 import type { ChunkWriter } from "../streams/gated-streams.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 

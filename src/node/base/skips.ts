@@ -5,7 +5,7 @@
  * can then let all nodes skip that entry, or a range of entries (`skipEntry`).
  */
 
-import type { SkippedEntries } from "../../protocol/calls.ts";
+import type { SkippedEntries } from "../protocol/calls.ts";
 import type { Entry } from "../../raft/entry.ts";
 
 export type EntryId = Pick<Entry, "index" | "term">;

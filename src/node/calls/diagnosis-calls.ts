@@ -6,8 +6,8 @@
  * deployment.
  */
 
-import { internalPath } from "../../protocol/calls.ts";
-import type { DiagnosisAnswer, DiagnosisRequest } from "../../protocol/diagnosis.ts";
+import { internalPath } from "../protocol/calls.ts";
+import type { DiagnosisAnswer, DiagnosisRequest } from "../protocol/diagnosis.ts";
 import { fieldsIn } from "../../support/json/json.ts";
 import { blockEndsLater } from "../../support/platform/observed.ts";
 import type { Node } from "../node.ts";

@@ -10,7 +10,7 @@
  */
 
 import { concatenate, unlessMalformed } from "../../support/bytes/records.ts";
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { MemberSpecification } from "../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import {
   decodeImport,
@@ -18,8 +18,8 @@ import {
   holdMs,
   type ImportRequest,
   unrestoredText,
-} from "../../protocol/machine-exports.ts";
-import { awaitsImport, recoveryConfirmation } from "../../protocol/membership.ts";
+} from "../protocol/machine-exports.ts";
+import { awaitsImport, recoveryConfirmation } from "../protocol/membership.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { answer, answerJson, badRequest, refuse } from "../base/answers.ts";

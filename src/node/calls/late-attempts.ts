@@ -10,7 +10,7 @@
  * accepted attempt is called "taken".
  */
 
-import type { Attempt } from "../../protocol/calls.ts";
+import type { Attempt } from "../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { refusal, type Refused } from "../base/refusals.ts";
 

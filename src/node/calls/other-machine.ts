@@ -8,7 +8,7 @@
  * call that is meant for another one.
  */
 
-import { internalHeader } from "../../protocol/calls.ts";
+import { internalHeader } from "../protocol/calls.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
 import { isOfStore, keptResultsTable } from "../../support/sql/own-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";

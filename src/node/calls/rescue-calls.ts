@@ -15,8 +15,8 @@ import {
   holdMs,
   type Inspection,
   type TrialAnswer,
-} from "../../protocol/machine-exports.ts";
-import { awaitsImport, epochOf } from "../../protocol/membership.ts";
+} from "../protocol/machine-exports.ts";
+import { awaitsImport, epochOf } from "../protocol/membership.ts";
 import { assert } from "../../raft/assert.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { machineTables } from "../../support/sql/definitions.ts";

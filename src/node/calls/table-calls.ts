@@ -6,7 +6,7 @@
  */
 
 import { parseJson } from "../../support/json/json.ts";
-import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../../protocol/tables.ts";
+import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../protocol/tables.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
 import { hasTable, machineTables, readDefinitions, storesRows } from "../../support/sql/definitions.ts";
 import { isShownName } from "../../support/sql/own-names.ts";

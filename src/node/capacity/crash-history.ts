@@ -8,7 +8,7 @@
  * limit.
  */
 
-import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
+import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";

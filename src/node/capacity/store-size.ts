@@ -5,7 +5,7 @@
  * command adds to the measured size, and compares the sum with a mark, which is a threshold near the limit.
  */
 
-import { fullAt, shortAt, type StoreStatus } from "../../protocol/calls.ts";
+import { fullAt, shortAt, type StoreStatus } from "../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
 /** The space that is left at a mark: this share of the limit, and in a small store at least these bytes. */

@@ -1,6 +1,6 @@
 /** The hooks that only this package's own state machines define, and that it does not export. */
 
-import type { StateMachine } from "../../state-machine.ts";
+import type { StateMachine } from "../state-machine.ts";
 
 /** A state machine as its node sees it. */
 export interface HostedMachine extends StateMachine, EnvelopeHooks, StoreHooks, ClassHooks {}

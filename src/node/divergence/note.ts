@@ -7,7 +7,7 @@
  */
 
 import { encodeText } from "../../support/bytes/records.ts";
-import type { SkippedEntries } from "../../protocol/calls.ts";
+import type { SkippedEntries } from "../protocol/calls.ts";
 import { fieldsIn, isCount, parseJson } from "../../support/json/json.ts";
 
 /** The digest of one part of a state. */

@@ -1,9 +1,9 @@
 /** Lets the globals of the isolate show the world of a state machine while that runs. */
 
-import { intercept } from "../../sandbox/global-patch.ts";
-import { endLostRun, openRun } from "../../sandbox/lost-run.ts";
-import { closingWaysOut, lendTimeAndChance, type World } from "../../sandbox/same-world.ts";
-import { SwappingLoan } from "../../sandbox/swapping-loan.ts";
+import { intercept } from "../sandbox/global-patch.ts";
+import { endLostRun, openRun } from "../sandbox/lost-run.ts";
+import { closingWaysOut, lendTimeAndChance, type World } from "../sandbox/same-world.ts";
+import { SwappingLoan } from "../sandbox/swapping-loan.ts";
 
 /** The state machine that is running. */
 export interface Visitor {

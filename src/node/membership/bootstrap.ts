@@ -8,7 +8,7 @@
  */
 
 import { type Env, identifiersIn, readMembers } from "../../support/settings/env.ts";
-import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import {
   epochOf,
@@ -17,7 +17,7 @@ import {
   type JoinRequest,
   type MembershipStatus,
   overrideEnding,
-} from "../../protocol/membership.ts";
+} from "../protocol/membership.ts";
 import { simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { groupAttributesWith } from "../storage/attributes.ts";

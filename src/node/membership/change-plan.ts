@@ -7,7 +7,7 @@ import {
   maxVoters,
   overrideEnding,
   type RequestedChange,
-} from "../../protocol/membership.ts";
+} from "../protocol/membership.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint, isMember } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";

@@ -13,9 +13,9 @@
  */
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../support/settings/env.ts";
-import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
+import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../support/json/json.ts";
-import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
+import { epochOf, memberRecord, regionalRecord } from "../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { messageOf } from "../base/refusals.ts";

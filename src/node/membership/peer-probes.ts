@@ -9,7 +9,7 @@
  * to send one. Besides its members, it asks the recorded nodes: all that have ever joined the group (`MemberRecord`).
  */
 
-import type { NodeStatus } from "../../protocol/calls.ts";
+import type { NodeStatus } from "../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../base/timers.ts";

@@ -9,7 +9,7 @@
 import { fieldsIn } from "../../support/json/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
 import { messageOf } from "../base/refusals.ts";
-import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
+import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../protocol/membership.ts";
 import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { type EntryId, isAmong } from "../base/skips.ts";

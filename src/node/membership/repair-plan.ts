@@ -14,7 +14,7 @@
  */
 
 import type { Repair } from "../../support/settings/env.ts";
-import { maxLearners } from "../../protocol/membership.ts";
+import { maxLearners } from "../protocol/membership.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";

@@ -10,13 +10,7 @@
  */
 
 import { type Env, readRepair, type Repair } from "../../support/settings/env.ts";
-import {
-  type EmptyRequest,
-  internalPath,
-  type NodeStatus,
-  type Refusal,
-  unlistedMessage,
-} from "../../protocol/calls.ts";
+import { type EmptyRequest, internalPath, type NodeStatus, type Refusal, unlistedMessage } from "../protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";

@@ -1,7 +1,7 @@
 /** Completes the creation of a group that 0.2.0 has left unfinished in the directory. */
 
 import { type Env, readMembers } from "../../support/settings/env.ts";
-import type { Founding } from "../../protocol/membership.ts";
+import type { Founding } from "../protocol/membership.ts";
 import { members } from "../../raft/configuration.ts";
 import { callFounder } from "./bootstrap.ts";
 import { firstConfiguration } from "../storage/identity.ts";

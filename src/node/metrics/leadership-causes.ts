@@ -5,7 +5,7 @@
  * From these causes, `raftctl status` explains the latest change of the leader.
  */
 
-import type { NodeStatus } from "../../protocol/calls.ts";
+import type { NodeStatus } from "../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RoleChange, TransferCause } from "../base/role-change.ts";
 

@@ -7,7 +7,7 @@
  * group, status and token.
  */
 
-import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";
+import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../protocol/monitor.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { addTroubles, readTroubles } from "./trouble-store.ts";
 

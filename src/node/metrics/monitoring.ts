@@ -7,8 +7,8 @@
  * promise outlasts restarts.
  */
 
-import { fullAt } from "../../protocol/calls.ts";
-import { maxIdleAgeMs, type NodeUsage } from "../../protocol/monitor.ts";
+import { fullAt } from "../protocol/calls.ts";
+import { maxIdleAgeMs, type NodeUsage } from "../protocol/monitor.ts";
 import type { AlarmTimer, MonotonicClock } from "../base/timers.ts";
 import type { StoreSize } from "../capacity/store-size.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";

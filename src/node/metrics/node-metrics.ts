@@ -15,7 +15,7 @@ import type { ReplicaObserver } from "../divergence/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 import type { CallFailure } from "../transport/transport.ts";
 import type { Driver, DriverObserver } from "../turn/driver.ts";
-import { type StoreStatus, stuckTimerReason } from "../../protocol/calls.ts";
+import { type StoreStatus, stuckTimerReason } from "../protocol/calls.ts";
 import { LeadershipCauses } from "./leadership-causes.ts";
 import { log, type LogLine } from "./log-lines.ts";
 

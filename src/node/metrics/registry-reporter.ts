@@ -6,14 +6,14 @@
  * stored state. A node reports nothing without an event of its own, so an idle group stays asleep.
  */
 
-import { almostFullAt } from "../../protocol/calls.ts";
+import { almostFullAt } from "../protocol/calls.ts";
 import {
   maxReportedTextLength,
   type RegistryReport,
   repeatReportMs,
   reportPausesMs,
   startSteps,
-} from "../../protocol/registry.ts";
+} from "../protocol/registry.ts";
 import type { Timers } from "../base/timers.ts";
 import type { Node } from "../node.ts";
 

@@ -1,6 +1,6 @@
 /** The storage of a class's registry: one row for each group, with its fault if it has one. */
 
-import type { GroupKind } from "../../protocol/calls.ts";
+import type { GroupKind } from "../protocol/calls.ts";
 import type {
   CheckResult,
   ClassDescription,
@@ -9,7 +9,7 @@ import type {
   RegistryCall,
   RegistryReport,
   RegistrySummary,
-} from "../../protocol/registry.ts";
+} from "../protocol/registry.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 
 /** A registry announces itself again after this time, in case the monitor of `RAFT_NODE` is new or has lost its storage. */

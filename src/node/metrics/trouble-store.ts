@@ -4,7 +4,7 @@
  * A series is the count for one error code, or for `slow`, in one group. The latest log lines are kept too.
  */
 
-import { addTrouble, maxRecentLines, type Troubles } from "../../protocol/monitor.ts";
+import { addTrouble, maxRecentLines, type Troubles } from "../protocol/monitor.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 
 const maxSeries = 1000;

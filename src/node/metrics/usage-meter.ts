@@ -6,7 +6,7 @@
  * it only now and then. The incarnation shows how many instances have ended without saving.
  */
 
-import { monthStartMs, type NodeUsage } from "../../protocol/monitor.ts";
+import { monthStartMs, type NodeUsage } from "../protocol/monitor.ts";
 
 /** Counts since some earlier time, which only grow. */
 export type UsageCounts = Pick<NodeUsage, "rows" | "reads" | "writes">;

@@ -7,7 +7,7 @@
  */
 
 import { type BucketRegistrar, noticePauseMs, type Standing, verifyEveryMs } from "../registry/registrar.ts";
-import type { NoticeKey } from "../../protocol/machine-exports.ts";
+import type { NoticeKey } from "../protocol/machine-exports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
 import { backupRecordView } from "../../support/sql/own-names.ts";

@@ -7,8 +7,8 @@
  * repair.
  */
 
-import type { MemberStatus } from "../../protocol/calls.ts";
-import type { GroupMarks, GroupSettings } from "../../protocol/membership.ts";
+import type { MemberStatus } from "../protocol/calls.ts";
+import type { GroupMarks, GroupSettings } from "../protocol/membership.ts";
 import { type Configuration, members, wholeGroup } from "../../raft/configuration.ts";
 import type { ConfigurationChange, NodeId } from "../../raft/entry.ts";
 

@@ -10,8 +10,8 @@
  * describes how a group begins in place of a deleted one.
  */
 
-import type { MemberSpecification } from "../../protocol/calls.ts";
-import { epochOf, type Founding, numbersPerMs, startDigits, startMsOf } from "../../protocol/membership.ts";
+import type { MemberSpecification } from "../protocol/calls.ts";
+import { epochOf, type Founding, numbersPerMs, startDigits, startMsOf } from "../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
 import type { Identity, NodeName } from "./storage.ts";
 

@@ -7,9 +7,9 @@
  */
 
 import { decodeBase64Url } from "../../support/bytes/base64.ts";
-import { internalHeader } from "../../protocol/calls.ts";
+import { internalHeader } from "../protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../../protocol/stream.ts";
+import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../base/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";

@@ -10,7 +10,7 @@
  * node leads, it closes with a code that tells the client how to continue.
  */
 
-import type { CallOutcome } from "../../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import {
   commandTimeoutMs,
   maxMessageLength,
@@ -21,7 +21,7 @@ import {
   type StreamEnd,
   type StreamNode,
   streamEnds,
-} from "../../protocol/stream.ts";
+} from "../protocol/stream.ts";
 import { isolate, maxCommandBytes, smallBytes } from "../../support/memory/memory.ts";
 import type { Node } from "../node.ts";
 import { notLeader } from "../base/refusals.ts";

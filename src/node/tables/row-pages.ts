@@ -4,7 +4,7 @@ import { decodeBase64Url, encodeBase64Url } from "../../support/bytes/base64.ts"
 import { Checksum } from "../../support/bytes/checksum.ts";
 import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { encodeText, unlessMalformed } from "../../support/bytes/records.ts";
-import type { Cell, RowFilter, RowsPage, RowsRequest } from "../../protocol/tables.ts";
+import type { Cell, RowFilter, RowsPage, RowsRequest } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { type Exact, joined } from "../../support/sql/exact.ts";
 import { decodePage, encodePage, type RowBlock } from "../../support/sql/page-codec.ts";

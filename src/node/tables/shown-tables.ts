@@ -1,6 +1,6 @@
 /** Describes the tables that an operator may look at: those of the user's program, with its stored values and schedules. */
 
-import type { TableSummary } from "../../protocol/tables.ts";
+import type { TableSummary } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { isVirtual, machineTables, moduleOf, storesRows } from "../../support/sql/definitions.ts";
 import { affinityOf, type ReadColumn } from "../../support/sql/exact.ts";

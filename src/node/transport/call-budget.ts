@@ -15,7 +15,7 @@
  * can need 10 s to notice that a voter has stopped hanging.
  */
 
-import { internalHeader } from "../../protocol/calls.ts";
+import { internalHeader } from "../protocol/calls.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */

@@ -7,7 +7,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
-import type { MemberStatus } from "../../protocol/calls.ts";
+import type { MemberStatus } from "../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";

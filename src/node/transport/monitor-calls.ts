@@ -2,8 +2,8 @@
 
 import { type Env, hasStore, inJurisdiction, readMembers } from "../../support/settings/env.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
-import { type RegistryCall, reportTimeoutMs } from "../../protocol/registry.ts";
+import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
+import { type RegistryCall, reportTimeoutMs } from "../protocol/registry.ts";
 import { callObject } from "./peer-calls.ts";
 
 /** Calls the monitor in the namespace `RAFT_NODE`. Returns undefined unless it has taken the call. */

@@ -6,7 +6,7 @@
  * has lately answered, which is measured in short windows.
  */
 
-import type { CallOutcome } from "../../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { refusal } from "../base/refusals.ts";
 

@@ -11,7 +11,7 @@ import { encodeBase64 } from "../../support/bytes/base64.ts";
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { decodeHex } from "../../support/bytes/hex.ts";
 import { concatenate } from "../../support/bytes/records.ts";
-import type { CallOutcome } from "../../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { commandIdBytes } from "../contract/versions.ts";
 

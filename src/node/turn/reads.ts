@@ -9,7 +9,7 @@
  * in steps, and other events run in between.
  */
 
-import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../../protocol/calls.ts";
+import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { HostedMachine } from "../contract/internal.ts";

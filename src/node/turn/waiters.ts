@@ -6,8 +6,8 @@
  * a number that the core returns when it has confirmed the read. The driver sets its alarm for the earliest deadline.
  */
 
-import type { CallOutcome } from "../../protocol/calls.ts";
-import type { LateSteps } from "../../state-machine.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
+import type { LateSteps } from "../state-machine.ts";
 import { commandTimeout, type Refused, superseded } from "../base/refusals.ts";
 
 export type Settle = (outcome: CallOutcome) => void;

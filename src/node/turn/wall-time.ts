@@ -7,7 +7,7 @@
  * `wallTimeMs` adds it for reads.
  */
 
-import type { CallOutcome } from "../../protocol/calls.ts";
+import type { CallOutcome } from "../protocol/calls.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";

@@ -11,7 +11,7 @@ import { ApiError, groupDeleted, returning, withPeriod } from "../../cluster/bas
 import { noAnswer } from "../../cluster/members/all-members.ts";
 import { askUntil, type GroupReport, idsOf, maxStatusMs, reportGroup } from "../../cluster/members/node-status.ts";
 import type { CallResult } from "../../cluster/routing/transport/node-call.ts";
-import type { NodeStatus } from "../../protocol/calls.ts";
+import type { NodeStatus } from "../../node/protocol/calls.ts";
 import {
   decodeTablesAnswer,
   type StoredPosition,
@@ -19,7 +19,7 @@ import {
   type TablesAnswers,
   tablesPath,
   type TablesRequest,
-} from "../../protocol/tables.ts";
+} from "../../node/protocol/tables.ts";
 import { pause } from "../../support/time/time.ts";
 import { type NamedGroup, requireBoundGroup, requireOperator } from "../any-group.ts";
 

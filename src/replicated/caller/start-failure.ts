@@ -9,8 +9,8 @@
 import { Waiters } from "../../cluster/routing/waiters.ts";
 import type { Target } from "../../cluster/access/target.ts";
 import { announceClass } from "../../node/transport/monitor-calls.ts";
-import { objectName } from "../../protocol/calls.ts";
-import { monitorObject } from "../../protocol/monitor.ts";
+import { objectName } from "../../node/protocol/calls.ts";
+import { monitorObject } from "../../node/protocol/monitor.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/platform/class-requirements.ts";
 import { workerEnv } from "../../support/platform/worker-runtime.ts";

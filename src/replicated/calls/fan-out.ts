@@ -14,7 +14,7 @@
 
 import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/retry-policy.ts";
 import type { Target } from "../../cluster/access/target.ts";
-import { internalOrigin } from "../../protocol/calls.ts";
+import { internalOrigin } from "../../node/protocol/calls.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { pause, withTimeout } from "../../support/time/time.ts";
 import { realBindings } from "../../cluster/client/binding-clients.ts";

@@ -20,7 +20,7 @@ import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type BackupStatus, backupStatusMethod } from "../base/replicated-class.ts";
 import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
 import { nameMethod, needsName } from "./ids.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { internalPath } from "../../node/protocol/calls.ts";
 
 /** For each binding, the groups that are known to have their names. The name of such a group has 63 characters. */
 const namedGroups = new WeakMap<object, BoundedMap<string, true>>();

@@ -8,7 +8,7 @@
 
 import type { ClassConstructor, Code, SetupRuns } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
-import { Loan } from "../../sandbox/global-patch.ts";
+import { Loan } from "../../node/sandbox/global-patch.ts";
 import { presentRun } from "../sandbox/late-code.ts";
 import type { Access } from "./access.ts";
 import { hasAsyncMethod, isAsync, isCallable } from "./class-members.ts";

@@ -13,7 +13,7 @@ import { asOfNow } from "./binding-values.ts";
 import { gatedUpload, transformed } from "./channels.ts";
 import { presentOutput } from "./deferred-calls.ts";
 import { arrive, type OutputGate, presentGates, whenReleased } from "./gates.ts";
-import { intercept, type Interceptor } from "../../sandbox/global-patch.ts";
+import { intercept, type Interceptor } from "../../node/sandbox/global-patch.ts";
 import { outsideRuns } from "./late-code.ts";
 import { tieToInstance } from "./socket-listeners.ts";
 

@@ -14,7 +14,7 @@ import { gatedRequest, gatedUpload } from "./channels.ts";
 import { heldResult, presentOutput } from "./deferred-calls.ts";
 import { gatedFetch, signalOf } from "./gated-calls.ts";
 import { type Gates, presentGates, whenReleased } from "./gates.ts";
-import type { Interceptor } from "../../sandbox/global-patch.ts";
+import type { Interceptor } from "../../node/sandbox/global-patch.ts";
 import { asyncStorage } from "./late-code.ts";
 
 type Send = (...args: unknown[]) => unknown;

@@ -9,7 +9,7 @@
 
 import { asyncHooks } from "../base/node-compat.ts";
 import { isOfPlatform, prototypeOf } from "../base/runtime.ts";
-import { intercept } from "../../sandbox/global-patch.ts";
+import { intercept } from "../../node/sandbox/global-patch.ts";
 import { isInSameWorld, reportRefusal } from "./deterministic-globals.ts";
 import { presentGates } from "./gates.ts";
 import { presentRun } from "./late-code.ts";

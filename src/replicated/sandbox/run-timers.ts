@@ -12,9 +12,9 @@
 
 import { endTimer, startTimer } from "./gated-timers.ts";
 import { presentGates } from "./gates.ts";
-import { intercept } from "../../sandbox/global-patch.ts";
+import { intercept } from "../../node/sandbox/global-patch.ts";
 import { checkLeftWork, type MethodRun, presentRun } from "./late-code.ts";
-import { endLostRun } from "../../sandbox/lost-run.ts";
+import { endLostRun } from "../../node/sandbox/lost-run.ts";
 import { quiet, quietMicrotasks } from "../base/steps.ts";
 
 /**

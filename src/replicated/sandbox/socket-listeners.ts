@@ -10,7 +10,7 @@
 import { isVanished, reconnect } from "../codec/lifeline.ts";
 import { GatedSocket } from "./gated-socket.ts";
 import { type Gates, presentGates, presentInstance } from "./gates.ts";
-import type { Interceptor } from "../../sandbox/global-patch.ts";
+import type { Interceptor } from "../../node/sandbox/global-patch.ts";
 import { keepContext, outsideRuns } from "./late-code.ts";
 import { sizeOf, SocketInbox } from "./socket-inbox.ts";
 

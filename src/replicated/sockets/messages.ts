@@ -7,7 +7,7 @@
  * oldest row, it gets the object's state again instead.
  */
 
-import { numbersPerMs } from "../../protocol/membership.ts";
+import { numbersPerMs } from "../../node/protocol/membership.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { jsonUpTo } from "../codec/bounded-json.ts";
 

@@ -7,7 +7,7 @@
  * storage.
  */
 
-import { internalOrigin } from "../../protocol/calls.ts";
+import { internalOrigin } from "../../node/protocol/calls.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
 import { quoted } from "../../support/sql/table-shape.ts";
 import { withTimeout } from "../../support/time/time.ts";

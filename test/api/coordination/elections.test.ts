@@ -1,7 +1,7 @@
 /** Elections over the REST API. */
 
 import { expect, test, vi } from "vitest";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { type Fault, on } from "../../cluster/faults.ts";
 import { StoreApp } from "../store-client.ts";
 import { patience } from "../../support/patience.ts";

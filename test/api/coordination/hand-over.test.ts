@@ -1,7 +1,7 @@
 /** The next waiter gets a lock from one message, and still has its whole TTL. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { patience } from "../../support/patience.ts";
 import { StoreApp } from "../store-client.ts";

@@ -1,7 +1,7 @@
 /** Leases over the REST API. */
 
 import { expect, test } from "vitest";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { type Fault, faults, on } from "../../cluster/faults.ts";
 import { StoreApp } from "../store-client.ts";
 

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { failure, TestClient } from "../client.ts";
 import { type Fault, faults, on } from "../../cluster/faults.ts";
 import { maxBatchOperations } from "../../../src/api/routes/batch.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 
 type Line = Record<string, Record<string, unknown>> & { readonly revision?: number };
 

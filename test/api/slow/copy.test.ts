@@ -5,7 +5,7 @@ import { maxCopiedKeys } from "../../../src/cluster/copy/plan.ts";
 import { maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../../../src/kv/limits.ts";
 import { trimRules } from "../../../src/kv/rules.ts";
 import { maxCommandBytes } from "../../../src/node/calls/client-requests.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { failure, TestClient } from "../client.ts";
 
 let client: TestClient;

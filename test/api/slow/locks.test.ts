@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { nameOf } from "../../../src/api/routes/queues.ts";
 import { drawLeaseId } from "../../../src/cluster/store/lease-id.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { StoreApp } from "../store-client.ts";
 import { patience } from "../../support/patience.ts";

@@ -1,9 +1,9 @@
 /** Lost responses: each call of each writing route fails in turn, and the state must be what the client is told. */
 
-import { numbersPerMs } from "../../../src/protocol/membership.ts";
+import { numbersPerMs } from "../../../src/node/protocol/membership.ts";
 import { expect, test, vi } from "vitest";
 import { systemGroup } from "../../../src/support/settings/env.ts";
-import { internalPath, type SkipRequest } from "../../../src/protocol/calls.ts";
+import { internalPath, type SkipRequest } from "../../../src/node/protocol/calls.ts";
 import { parseJson } from "../../../src/support/json/json.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import type { FakeGroup } from "../../cluster/fake-group.ts";

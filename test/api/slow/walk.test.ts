@@ -5,8 +5,8 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { describeOperations } from "../../../src/api/openapi/document.ts";
 import { type Env, systemGroup } from "../../../src/support/settings/env.ts";
 import { methods } from "../../../src/etcd/methods.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { TestClient } from "../client.ts";
 

@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { failure } from "../../api/client.ts";
 import { faults, on } from "../../cluster/faults.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { BackupClient, inPieces, type Json } from "../backup-client.ts";
 
 async function messageOf(response: Response): Promise<string> {

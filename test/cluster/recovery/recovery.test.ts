@@ -1,8 +1,8 @@
 /** Tests a recovery while a region fails part of its calls. */
 
 import { expect, test } from "vitest";
-import { internalPath } from "../../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { failure, TestClient } from "../../api/client.ts";
 import { type Fault, faults } from "../faults.ts";
 import { elapse, useVirtualTime } from "../virtual-time.ts";

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { isOneTooMany, maySearch, shareOfSearch } from "../../../src/cluster/routing/inquiries.ts";
 import type { NodeCall } from "../../../src/cluster/routing/transport/node-call.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
-import { memberRecord } from "../../../src/protocol/membership.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
+import { memberRecord } from "../../../src/node/protocol/membership.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 test.each([internalPath.status, memberRecord.path])("open calls of %s stop searches, then such calls", (path) => {

@@ -7,7 +7,7 @@ import { LeaderSearch } from "../../../src/cluster/routing/leader-search.ts";
 import { NodeClient } from "../../../src/cluster/routing/node-client.ts";
 import { RetryLoop } from "../../../src/cluster/routing/retry-loop.ts";
 import { firstDiscoveryMs } from "../../../src/cluster/routing/retry-policy.ts";
-import { internalHeader, internalPath, largeAnswerBytes } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath, largeAnswerBytes } from "../../../src/node/protocol/calls.ts";
 import { pause } from "../../../src/support/time/time.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { faults } from "../faults.ts";

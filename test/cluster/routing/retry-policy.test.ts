@@ -16,7 +16,7 @@ import {
   type RetryDecision,
 } from "../../../src/cluster/routing/retry-policy.ts";
 import { timedOut, unreachable, type Unserved } from "../../../src/cluster/routing/transport/node-call.ts";
-import type { RefusalCode } from "../../../src/protocol/calls.ts";
+import type { RefusalCode } from "../../../src/node/protocol/calls.ts";
 
 const position = { node: "n1", term: "1", index: "1", leader: null, generation: 0 };
 const refused = (code: RefusalCode, ambiguous = false): Unserved => ({

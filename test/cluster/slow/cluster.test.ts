@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { regions, systemGroup } from "../../../src/support/settings/env.ts";
-import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../../src/node/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../../api/client.ts";
 import { FakeNamespace, nodesWithout, regionOf } from "../fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "../faults.ts";

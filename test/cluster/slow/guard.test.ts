@@ -21,7 +21,7 @@ import {
   single,
 } from "../../../src/kv/operations.ts";
 import { encodeQuery } from "../../../src/kv/query-codec.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -1,7 +1,7 @@
 /** Tests that clients cannot make internal calls, with any spelling of a path or header. */
 
 import { describe, expect, test } from "vitest";
-import { internalHeader, internalPath, objectName } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath, objectName } from "../../../src/node/protocol/calls.ts";
 import { TestClient } from "../../api/client.ts";
 
 const methods = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "PROPFIND"];

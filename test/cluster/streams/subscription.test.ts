@@ -7,7 +7,7 @@ import {
   type SubscribeOptions,
 } from "../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/base/errors.ts";
-import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../../src/node/protocol/calls.ts";
 import { encodeLengthPrefixed, endOfParts } from "../../../src/support/bytes/parts.ts";
 import type { FakeGroup } from "../fake-group.ts";
 import { FakeNamespace } from "../fake-namespace.ts";

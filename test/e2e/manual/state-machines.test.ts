@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { compileFolder } from "../../support/page-programs.ts";
 import { projectPath } from "../../support/source-tree.ts";

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LocalCluster, startTestCluster } from "../../support/test-cluster.ts";
-import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath } from "../../../src/node/protocol/calls.ts";
 
 let cluster: LocalCluster;
 const logged: string[] = [];

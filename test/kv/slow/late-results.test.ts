@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { CommandResult, Operation } from "../../../src/kv/model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
-import type { LateSteps } from "../../../src/state-machine.ts";
+import type { LateSteps } from "../../../src/node/state-machine.ts";
 import { log } from "../store/arbitraries.ts";
 import { countedStore } from "../store/counted-rows.ts";
 import { Expectations } from "../store/expectations.ts";

@@ -6,7 +6,7 @@ import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import type { PutOperation } from "../../../src/kv/model.ts";
 import { trimRules } from "../../../src/kv/rules.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { CommittedCommand } from "../../../src/state-machine.ts";
+import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { put, txn } from "./requests.ts";
 

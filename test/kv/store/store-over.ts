@@ -6,7 +6,7 @@ import type { Command, CommandBody, CommandResult, Idempotency } from "../../../
 import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { CommittedCommand, FinishLater } from "../../../src/state-machine.ts";
+import type { CommittedCommand, FinishLater } from "../../../src/node/state-machine.ts";
 import { KeyValueMachine, type StoreOptions } from "../../../src/kv/machine.ts";
 import { toHex } from "../../node/hex.ts";
 import { content } from "../../support/store-content.ts";

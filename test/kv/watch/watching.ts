@@ -4,7 +4,7 @@ import { text } from "../store/requests.ts";
 import type { Item } from "../../../src/kv/model.ts";
 import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/watch-model.ts";
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 
 export class Reader implements Sink {

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { resultParts } from "../../../src/node/base/answers.ts";
-import { internalHeader, largeAnswerBytes } from "../../../src/protocol/calls.ts";
+import { internalHeader, largeAnswerBytes } from "../../../src/node/protocol/calls.ts";
 import { patience } from "../../support/patience.ts";
 import { useBudget } from "../../support/use-budget.ts";
 

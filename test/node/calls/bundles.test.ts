@@ -5,8 +5,8 @@ import { PartsReader } from "../../../src/support/bytes/parts.ts";
 import { answerBundle } from "../../../src/node/calls/client-calls.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { GatedStreams } from "../../../src/node/streams/gated-streams.ts";
-import { type BundledAnswer, decodeBundledAnswer, encodeBundle } from "../../../src/protocol/bundle.ts";
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import { type BundledAnswer, decodeBundledAnswer, encodeBundle } from "../../../src/node/protocol/bundle.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 
 beforeEach(() => void vi.stubGlobal("IdentityTransformStream", TransformStream));
 afterEach(() => void vi.unstubAllGlobals());

@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "vitest";
 import { CapacityKeeper, type Verdict } from "../../../src/node/capacity/capacity-keeper.ts";
 import type { StoreSize } from "../../../src/node/capacity/store-size.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 
 const [put, remove, compact] = [new Uint8Array(10), new Uint8Array(11), new Uint8Array(12)];
 

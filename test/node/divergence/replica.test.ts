@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { digestTables } from "../../../src/support/sql/digest-tables.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { type Event, type Member, SnapshotGroup, words } from "../snapshot-group.ts";
 import { encode, WordList } from "../word-list.ts";
 

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { decideJoin, type ExistingNode, joinRefusal, join } from "../../../src/node/membership/bootstrap.ts";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
-import type { JoinRequest } from "../../../src/protocol/membership.ts";
+import type { JoinRequest } from "../../../src/node/protocol/membership.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";
 import { NodeSql } from "../../support/node-sql.ts";

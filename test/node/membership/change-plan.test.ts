@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { type GroupView, planChange } from "../../../src/node/membership/change-plan.ts";
-import { maxLearners, maxVoters, type RequestedChange } from "../../../src/protocol/membership.ts";
+import { maxLearners, maxVoters, type RequestedChange } from "../../../src/node/protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";
 
 const ids = (prefix: string, count: number): string[] =>

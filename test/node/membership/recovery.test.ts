@@ -5,7 +5,7 @@ import { generationOf, recoveredGroupId, supersedes } from "../../../src/node/st
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import { isConfirmed, recover } from "../../../src/node/membership/recovery.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import { Disk, encode, WordList } from "../word-list.ts";

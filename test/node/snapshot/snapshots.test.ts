@@ -1,7 +1,7 @@
 /** Snapshots between nodes: their receivers, faults and crashes during the transfer, and compaction of the log. */
 
 import { describe, expect, test } from "vitest";
-import type { CommittedCommand } from "../../../src/state-machine.ts";
+import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { type Event, type Delivery, SnapshotGroup, words } from "../snapshot-group.ts";
 

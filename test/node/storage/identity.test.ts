@@ -11,8 +11,8 @@ import {
   recoveredGroupId,
   supersedes,
 } from "../../../src/node/storage/identity.ts";
-import type { MemberSpecification } from "../../../src/protocol/calls.ts";
-import { epochOf } from "../../../src/protocol/membership.ts";
+import type { MemberSpecification } from "../../../src/node/protocol/calls.ts";
+import { epochOf } from "../../../src/node/protocol/membership.ts";
 
 const members: readonly MemberSpecification[] = [
   { id: "n1", role: "voter", locationHint: "weur" },

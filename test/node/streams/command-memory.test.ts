@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Node } from "../../../src/node/node.ts";
 import { CommandStream } from "../../../src/node/streams/command-stream.ts";
-import type { MessageReader } from "../../../src/protocol/stream.ts";
+import type { MessageReader } from "../../../src/node/protocol/stream.ts";
 import { maxCommandBytes } from "../../../src/support/memory/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 

@@ -10,7 +10,7 @@ import {
 } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
-import { streamEnds } from "../../../src/protocol/stream.ts";
+import { streamEnds } from "../../../src/node/protocol/stream.ts";
 import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { withoutCredit } from "./without-credit.ts";
 

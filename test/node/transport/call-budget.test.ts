@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type BudgetedCall, CallBudget } from "../../../src/node/transport/call-budget.ts";
-import { internalHeader } from "../../../src/protocol/calls.ts";
+import { internalHeader } from "../../../src/node/protocol/calls.ts";
 
 const stallMs = 1000;
 

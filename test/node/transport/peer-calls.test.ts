@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Env } from "../../../src/support/settings/env.ts";
-import type { MemberSpecification } from "../../../src/protocol/calls.ts";
+import type { MemberSpecification } from "../../../src/node/protocol/calls.ts";
 import { encodeFrame, type Frame, FrameRefusedError } from "../../../src/node/transport/frame.ts";
 import { PeerCalls } from "../../../src/node/transport/peer-calls.ts";
 import type { Identity, StoredNode } from "../../../src/node/storage/storage.ts";

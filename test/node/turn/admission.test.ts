@@ -1,6 +1,6 @@
 /** The limit on concurrent requests, against a simulated server with a manual clock. */
 
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import { beforeEach, describe, expect, test } from "vitest";
 import { Admission, firstRequests, minRequests, maxWaitMs } from "../../../src/node/turn/admission.ts";
 

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { Applier, type ApplierDriver } from "../../../src/node/turn/applier.ts";
 import type { DriverHost } from "../../../src/node/turn/driver.ts";
 import { type LateResult, Waiters } from "../../../src/node/turn/waiters.ts";
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 
 test("a long result is begun for a waiting caller alone", () => {
   const begun: number[] = [];

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from "vitest";
 import { Scheduler } from "../../../src/node/turn/scheduler.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { Driver } from "../../../src/node/turn/driver.ts";
 import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";

@@ -5,7 +5,7 @@ import { Preparation } from "../../../src/node/turn/preparation.ts";
 import { Proposals, type ProposalsDriver } from "../../../src/node/turn/proposals.ts";
 import { Waiters } from "../../../src/node/turn/waiters.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { ManualTimers } from "../manual-timers.ts";
 import { unlimitedCapacity } from "../unlimited-capacity.ts";
 

@@ -1,7 +1,7 @@
 /** Tests when concurrent commands are proposed. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import { FakeDriver } from "./fake-driver.ts";
 

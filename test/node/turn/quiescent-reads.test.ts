@@ -1,6 +1,6 @@
 /** Stale reads that ask for an index which a quiescent node has missed. */
 
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import { expect, test } from "vitest";
 import { calmSettings } from "../../sim/settings.ts";
 import { Stage } from "../../sim/stage.ts";

@@ -3,8 +3,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { ReadSteps } from "../../../src/node/turn/reads.ts";
 import { notLeader } from "../../../src/node/base/refusals.ts";
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { ManualTimers } from "../manual-timers.ts";
 

@@ -1,6 +1,6 @@
 /** Waiting callers: each gets exactly one answer, which never claims more than is known. */
 
-import type { CallOutcome } from "../../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Read, ReadRequests, type ReadsDriver } from "../../../src/node/turn/reads.ts";
 import type { Ready } from "../../../src/raft/ready.ts";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Chance } from "../../../src/sandbox/chance.ts";
+import { Chance } from "../../../src/node/sandbox/chance.ts";
 import { RunTimers } from "../../../src/replicated/sandbox/run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "../../../src/replicated/sandbox/deterministic-globals.ts";
 import { withReferences } from "../../../src/replicated/codec/attachments.ts";

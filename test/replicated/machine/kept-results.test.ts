@@ -12,7 +12,7 @@ import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { HostedMachine } from "../../../src/node/contract/internal.ts";
-import type { CommittedCommand } from "../../../src/state-machine.ts";
+import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";

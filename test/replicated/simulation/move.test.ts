@@ -1,7 +1,7 @@
 /** Tests moves and restores during which the plain object or the replicated one changes, in virtual time. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { isHalfRestored } from "../../../src/replicated/base/marks.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";

@@ -1,6 +1,6 @@
 /** The contract of a simulated disk with a node's storage and state machine. */
 
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import type { MembershipStorage, Retirement } from "../../../src/node/membership/membership-storage.ts";
 import type { SnapshotStore } from "../../../src/node/snapshot/snapshot-store.ts";
 import type { Identity, NodeStorage, StoredNode } from "../../../src/node/storage/storage.ts";

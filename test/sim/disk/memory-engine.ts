@@ -1,6 +1,6 @@
 /** A simple and fast disk in memory. */
 
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import type { Batch, NodeStorage } from "../../../src/node/storage/storage.ts";
 import type { KnownTime, QuiescentState } from "../../../src/raft/cluster-time.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";

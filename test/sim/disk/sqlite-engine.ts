@@ -1,7 +1,7 @@
 /** A SQLite disk with the node's real storage, whose pending writes are in one open transaction. */
 
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { content } from "../../support/store-content.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";

@@ -1,7 +1,7 @@
 /** Tests nodes that lose their storages, leave and rejoin, and what nodes that were away make of that. */
 
 import { expect, test } from "vitest";
-import type { RequestedChange } from "../../../src/protocol/membership.ts";
+import type { RequestedChange } from "../../../src/node/protocol/membership.ts";
 import type { Ended } from "../../../src/node/membership/administration.ts";
 import { canDecide, possibleConfigurations } from "../possible-configurations.ts";
 import { Stage } from "../stage.ts";

@@ -3,7 +3,7 @@
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
 import type { DigestPart } from "../../../src/support/sql/digest-tables.ts";
 import type { HostedMachine } from "../../../src/node/contract/internal.ts";
-import type { CommittedCommand } from "../../../src/state-machine.ts";
+import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";
 
 export interface MachineListener {

@@ -1,7 +1,7 @@
 /** Registers in memory: the smallest store with revisions, compare-and-set and idempotency keys. */
 
 import { ByteReader, ByteWriter } from "../../../src/support/bytes/records.ts";
-import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../../src/node/state-machine.ts";
 import type { Cell, Cells } from "../disk/cells.ts";
 import type { Reading, StoreLanguage, Write, WriteResult } from "./language.ts";
 

@@ -1,7 +1,7 @@
 /** Adds a timer to a state machine: some writes set it, and it must fire once and not early. */
 
 import { ByteWriter } from "../../../src/support/bytes/records.ts";
-import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../../src/node/state-machine.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 import type { Cells } from "../disk/cells.ts";
 

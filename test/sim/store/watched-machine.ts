@@ -2,7 +2,7 @@
 
 import { ByteReader, ByteWriter } from "../../../src/support/bytes/records.ts";
 import type { Sink, Subscription } from "../../../src/node/contract/streams.ts";
-import type { CommittedCommand, StateMachine } from "../../../src/state-machine.ts";
+import type { CommittedCommand, StateMachine } from "../../../src/node/state-machine.ts";
 import { TimedMachine } from "./timed-machine.ts";
 
 interface Subscriber {

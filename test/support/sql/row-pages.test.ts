@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { decodeHex, encodeHex } from "../../../src/support/bytes/hex.ts";
-import { type Cell, operators, type RowFilter, type RowsPage } from "../../../src/protocol/tables.ts";
+import { type Cell, operators, type RowFilter, type RowsPage } from "../../../src/node/protocol/tables.ts";
 import { readRowsPage } from "../../../src/node/tables/row-pages.ts";
 import { listTables } from "../../../src/node/tables/shown-tables.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";

@@ -1,6 +1,6 @@
 /** Faults of the network, instances and storages. */
 
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Random } from "../../sim/random.ts";
 import type { Delivery, Rule, Way } from "../network.ts";
 import { calls } from "../settings.ts";

@@ -1,6 +1,6 @@
 /** Steps for a second group, which is deleted and created anew while its nodes fail. */
 
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Random } from "../../sim/random.ts";
 import type { Sent } from "../client.ts";
 import type { TenantAction } from "../record.ts";

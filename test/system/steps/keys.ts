@@ -1,6 +1,6 @@
 /** Requests of clients for keys: puts, gets, deletions, counters and conditional writes. */
 
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Rule } from "../network.ts";
 import type { Random } from "../../sim/random.ts";
 import { type RecordedRequest, requestsOf, isDone, type Seen } from "../record.ts";

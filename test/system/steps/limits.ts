@@ -1,7 +1,7 @@
 /** Steps that meet the limits of the store: many keys, long keys, reads of the past, and deletions of prefixes. */
 
-import { internalHeader, internalOrigin, internalPath } from "../../../src/protocol/calls.ts";
-import type { FoundRequest } from "../../../src/protocol/membership.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../../src/node/protocol/calls.ts";
+import type { FoundRequest } from "../../../src/node/protocol/membership.ts";
 import type { Random } from "../../sim/random.ts";
 import { nodeWithLowLimits } from "../low-limits.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

@@ -1,6 +1,6 @@
 /** Changes of members, and recoveries from one survivor. */
 
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Random } from "../../sim/random.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 import { ask, begin, type Done, send, type StepKind } from "./step-kind.ts";

@@ -1,6 +1,6 @@
 /** Steps that disturb the creation of a group after its deletion, and write keys that the new group must keep. */
 
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Random } from "../../sim/random.ts";
 import type { Delivery, Rule } from "../network.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { createApp } from "../../../src/app.ts";
 import { runObjectBackups } from "../../../src/objects/schedule.ts";
 import { classFindings } from "../../../src/cluster/health/class-findings.ts";

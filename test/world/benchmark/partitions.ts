@@ -2,7 +2,7 @@
 
 import { connect, type Fetch, RaftAdmin } from "../../../src/client/index.ts";
 import { partitionName } from "../../../src/client/base/partition-name.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Server } from "../../system/exchange.ts";
 import type { StoredObject } from "../../system/object.ts";
 import type { Figure } from "./scenes.ts";

@@ -6,7 +6,7 @@ import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { readMembers } from "../../../src/support/settings/env.ts";
 import type { Sink } from "../../../src/node/contract/streams.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { CallBudget } from "../../../src/node/transport/call-budget.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { costs } from "../benchmark/costs.ts";
 import { latencies } from "../benchmark/latencies.ts";
 import { begin, restMs, served, tokenIn } from "../benchmark/scenes.ts";

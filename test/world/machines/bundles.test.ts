@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import { type RaftGroup, raftGroup } from "../../../src/machines/group.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { platformContext } from "../../system/isolate.ts";
 import { playStories } from "./ledger.ts";
 import { released } from "./released.ts";

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { type ApiError, returning } from "../../../src/cluster/base/errors.ts";
 import { allTables, exactlyOnce } from "../../../src/machines/exactly-once.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { FakeBucket } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";

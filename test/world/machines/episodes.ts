@@ -5,7 +5,7 @@
 import { expect } from "vitest";
 import { concatenate } from "../../../src/support/bytes/records.ts";
 import { ApiError, returning } from "../../../src/cluster/base/errors.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { ObjectNode } from "../../../src/machines/admin.ts";
 import type { Rule } from "../../system/network.ts";
 import type { Line } from "./drawn-machine.ts";

@@ -2,7 +2,7 @@
 
 import type { exactlyOnce } from "../../../src/machines/exactly-once.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { type Base, type NodeClass, nodeClassOf } from "./scene.ts";
 

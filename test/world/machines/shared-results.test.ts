@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import type { CommittedCommand } from "../../../src/state-machine.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
+import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import { setNextFormats } from "../../support/next-formats.ts";
 import { playStories } from "./ledger.ts";
 import { readMembers } from "../../../src/support/settings/env.ts";

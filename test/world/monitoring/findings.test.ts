@@ -12,7 +12,7 @@ import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { presets } from "../../../src/config/defaults.ts";
 import { adding } from "../../../src/kv/restore-records.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { isLong } from "../../support/extent.ts";
 import { restMs } from "../benchmark/scenes.ts";
 import { day, inProject, minute, type Reply, type World } from "../world.ts";

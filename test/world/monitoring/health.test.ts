@@ -7,7 +7,7 @@ import type { DeploymentHealth } from "../../../src/client/index.ts";
 import { announceHealth } from "../../../src/cluster/health/alerts.ts";
 import { askMonitor } from "../../../src/cluster/base/monitor.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { isLong } from "../../support/extent.ts";
 import { dollarsOf } from "../meter.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { Health } from "../../../src/cluster/health/findings.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
-import { internalPath, refusalStatus } from "../../../src/protocol/calls.ts";
+import { internalPath, refusalStatus } from "../../../src/node/protocol/calls.ts";
 import { askStatus } from "../../../src/node/membership/member-record.ts";
 import { callObject } from "../../../src/node/transport/peer-calls.ts";
 import { profiles } from "../../../src/support/settings/timing.ts";

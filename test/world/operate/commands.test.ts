@@ -7,7 +7,7 @@ import type { Node } from "../../../src/node/node.ts";
 import { nodeStarted, ReplicatedObject } from "../../../src/node/replicated-object.ts";
 import { uniqueName } from "../../../src/replicated/calls/ids.ts";
 import { groupOf } from "../../../src/replicated/calls/object-names.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { decode, ids } from "../machines/scene.ts";
 import { inWorker, type ThreeKinds } from "./three-kinds.ts";
 

@@ -1,8 +1,8 @@
 /** Tests reads without the leader, and repetitions of writes, in the shipped timing. */
 
 import { describe, expect, test } from "vitest";
-import { internalPath } from "../../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
+import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Passage } from "../../system/network.ts";
 import { bearer, begin, restMs, served, warm } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

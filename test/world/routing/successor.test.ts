@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { GroupView } from "../../../src/cluster/routing/group-view.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Server } from "../../system/exchange.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

@@ -6,7 +6,7 @@ import { connect, type Fetch, RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { lineRunRules } from "../../../src/kv/rules.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import type { StateMachine } from "../../../src/state-machine.ts";
+import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { seeds } from "../../support/extent.ts";
 import { Isolate } from "../../system/isolate.ts";

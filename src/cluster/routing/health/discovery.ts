@@ -9,9 +9,9 @@
  * responds itself.
  */
 
-import { isStartFailure } from "../../../protocol/start-failure.ts";
+import { isStartFailure } from "../../../node/protocol/start-failure.ts";
 import { isLaterFormat } from "../../../support/bytes/later-format.ts";
-import type { MemberSpecification, NodeStatus } from "../../../protocol/calls.ts";
+import type { MemberSpecification, NodeStatus } from "../../../node/protocol/calls.ts";
 import { Deadline } from "../../../support/time/time.ts";
 import type { Target } from "../../access/target.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "../node-client.ts";

@@ -5,7 +5,7 @@
  * `walkMembers` starts from some known nodes, the seeds, and follows those names.
  */
 
-import type { MemberSpecification } from "../../../protocol/calls.ts";
+import type { MemberSpecification } from "../../../node/protocol/calls.ts";
 import type { KeepAlive } from "../transport/node-call.ts";
 
 interface Walk<Result> {

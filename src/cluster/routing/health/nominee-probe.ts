@@ -6,7 +6,7 @@
  * leadership could move to a node that the clients reach worse.
  */
 
-import { internalPath, type MemberSpecification } from "../../../protocol/calls.ts";
+import { internalPath, type MemberSpecification } from "../../../node/protocol/calls.ts";
 import type { CallBundler } from "../transport/call-bundler.ts";
 import type { NodeCall } from "../transport/node-call.ts";
 

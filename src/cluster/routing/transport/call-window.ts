@@ -5,7 +5,7 @@
  * make them wait in the Worker instead.
  */
 
-import { maxAttemptMs } from "../../../protocol/calls.ts";
+import { maxAttemptMs } from "../../../node/protocol/calls.ts";
 import { isolate, maxOpenRequests } from "../../../support/memory/memory.ts";
 import { ageOf } from "./caller.ts";
 

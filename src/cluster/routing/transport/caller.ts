@@ -8,7 +8,7 @@
  * blaming a node for the caller's own queue.
  */
 
-import { maxAttemptMs } from "../../../protocol/calls.ts";
+import { maxAttemptMs } from "../../../node/protocol/calls.ts";
 import { callContext } from "../../../support/platform/observed.ts";
 import type { NodeCall } from "./node-call.ts";
 

@@ -19,14 +19,14 @@ import {
   type Refusal,
   refusalStatus,
   unlistedMessage,
-} from "../../../protocol/calls.ts";
-import type { disputePath } from "../../../protocol/disputes.ts";
-import type { transferPath } from "../../../protocol/machine-exports.ts";
+} from "../../../node/protocol/calls.ts";
+import type { disputePath } from "../../../node/protocol/disputes.ts";
+import type { transferPath } from "../../../node/protocol/machine-exports.ts";
 import { parseJson } from "../../../support/json/json.ts";
-import type { DeletedRefusal, memberRecord } from "../../../protocol/membership.ts";
-import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../protocol/platform-refusals.ts";
-import { readStatus } from "../../../protocol/read-status.ts";
-import type { tablesPath } from "../../../protocol/tables.ts";
+import type { DeletedRefusal, memberRecord } from "../../../node/protocol/membership.ts";
+import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../node/protocol/platform-refusals.ts";
+import { readStatus } from "../../../node/protocol/read-status.ts";
+import type { tablesPath } from "../../../node/protocol/tables.ts";
 import type { Location } from "../../../support/platform/distances.ts";
 import type { AnswerHolder, Share } from "../../../support/memory/memory.ts";
 

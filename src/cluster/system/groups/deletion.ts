@@ -14,9 +14,9 @@
  */
 
 import { type Env, systemGroup } from "../../../support/settings/env.ts";
-import { internalPath } from "../../../protocol/calls.ts";
+import { internalPath } from "../../../node/protocol/calls.ts";
 import { parseJson } from "../../../support/json/json.ts";
-import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../protocol/membership.ts";
+import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../node/protocol/membership.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring } from "../../base/errors.ts";
 import { askStatus, idsOf } from "../../members/node-status.ts";

@@ -7,7 +7,7 @@
  * epoch they run.
  */
 
-import { epochOf } from "../../../protocol/membership.ts";
+import { epochOf } from "../../../node/protocol/membership.ts";
 import type { ClusterClient } from "../../client/cluster-client.ts";
 import { ApiError, ignoring, returning } from "../../base/errors.ts";
 import { reportGroup } from "../../members/node-status.ts";

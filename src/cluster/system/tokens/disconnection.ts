@@ -6,7 +6,7 @@
  * could use.
  */
 
-import { internalPath } from "../../../protocol/calls.ts";
+import { internalPath } from "../../../node/protocol/calls.ts";
 import { mapInLanes } from "../../../support/memory/lanes.ts";
 import { Deadline, pause } from "../../../support/time/time.ts";
 import { hasGroup, openingAgeMs } from "../../access/access.ts";

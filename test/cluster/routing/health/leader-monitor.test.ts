@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
 import { NodeClient } from "../../../../src/cluster/routing/node-client.ts";
-import { internalPath } from "../../../../src/protocol/calls.ts";
+import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 import { faults } from "../../faults.ts";
 import { elapse, useVirtualTime } from "../../virtual-time.ts";

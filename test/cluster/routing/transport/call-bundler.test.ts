@@ -7,9 +7,9 @@ import { endOfParts, encodeLengthPrefixed } from "../../../../src/support/bytes/
 import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
 import { ApiError } from "../../../../src/cluster/base/errors.ts";
 import { platformError } from "../../../../src/emulator/network/rules.ts";
-import { maxBatchBytes } from "../../../../src/protocol/batch.ts";
-import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../../src/protocol/bundle.ts";
-import { internalHeader, internalPath, type CallOutcome } from "../../../../src/protocol/calls.ts";
+import { maxBatchBytes } from "../../../../src/node/protocol/batch.ts";
+import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../../src/node/protocol/bundle.ts";
+import { internalHeader, internalPath, type CallOutcome } from "../../../../src/node/protocol/calls.ts";
 import { Random } from "../../../sim/random.ts";
 import type { FakeGroup } from "../../fake-group.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { createApp } from "../../../../src/app.ts";
-import { internalPath } from "../../../../src/protocol/calls.ts";
+import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { type Loss, withPlatformRetries } from "../../platform-retries.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
 import { finishDeletions } from "../../../../src/cluster/system/groups/deletion.ts";
 import { GroupDirectory } from "../../../../src/cluster/system/groups/directory.ts";
-import { internalPath } from "../../../../src/protocol/calls.ts";
-import { memberRecord } from "../../../../src/protocol/membership.ts";
+import { internalPath } from "../../../../src/node/protocol/calls.ts";
+import { memberRecord } from "../../../../src/node/protocol/membership.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 
 test.each([

@@ -1,7 +1,7 @@
 /** Serves a room as a plain object and as a wrapped one, at `/KIND/NAME/COMMAND`. */
 
 import { type ReplicaOptions, replicas, replicate } from "../../../../src/index.ts";
-import { internalPath, objectName } from "../../../../src/protocol/calls.ts";
+import { internalPath, objectName } from "../../../../src/node/protocol/calls.ts";
 import { erasingStep } from "../../../support/erasing-step.ts";
 import { raceTables } from "./racer.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";

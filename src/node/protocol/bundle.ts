@@ -7,8 +7,8 @@
  */
 
 import { type Attempt, type CallOutcome, decodeAttempt, encodeAttempt } from "./calls.ts";
-import { ByteReader, ByteWriter, MalformedError } from "../support/bytes/records.ts";
-import { decodeParts, encodeParts } from "../support/bytes/parts.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
+import { decodeParts, encodeParts } from "../../support/bytes/parts.ts";
 import { decodeOutcome, encodeOutcome } from "./batch.ts";
 
 export const maxBundledCalls = 1000;

@@ -4,7 +4,7 @@
  * It names tables and columns, and carries no SQL.
  */
 
-import { ByteReader, ByteWriter } from "../support/bytes/records.ts";
+import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
 
 /** It takes a `TablesRequest`. */
 export const tablesPath = "/read-tables";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MalformedError } from "../../src/support/bytes/records.ts";
+import { MalformedError } from "../../../src/support/bytes/records.ts";
 import {
   type BundledAnswer,
   type BundledCall,
@@ -10,7 +10,7 @@ import {
   decodeBundledAnswer,
   encodeBundle,
   encodeBundledAnswer,
-} from "../../src/protocol/bundle.ts";
+} from "../../../src/node/protocol/bundle.ts";
 
 const number = fc.maxSafeNat();
 const small = fc.nat(1_000_000);

@@ -5,7 +5,7 @@
  * back: the node stages them beside its tables, and installs them once it is the only member of its group.
  */
 
-import { ByteReader, ByteWriter } from "../support/bytes/records.ts";
+import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
 import type { MemberStatus } from "./calls.ts";
 
 export const transferPath = {

@@ -10,7 +10,7 @@
 
 import type { GroupSettings, MembershipRefusalCode, MembershipStatus } from "./membership.ts";
 import type { NodeUsage } from "./monitor.ts";
-import type { MemberRole, MemberSpecification } from "../support/settings/env.ts";
+import type { MemberRole, MemberSpecification } from "../../support/settings/env.ts";
 
 export type { MemberRole, MemberSpecification };
 

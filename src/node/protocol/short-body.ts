@@ -1,7 +1,7 @@
 /** Reads the body of an internal call, which 0.9.0 may have put into a header. */
 
-import { decodeBase64 } from "../support/bytes/base64.ts";
-import { MalformedError } from "../support/bytes/records.ts";
+import { decodeBase64 } from "../../support/bytes/base64.ts";
+import { MalformedError } from "../../support/bytes/records.ts";
 import { internalHeader } from "./calls.ts";
 
 /**

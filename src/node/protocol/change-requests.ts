@@ -4,7 +4,7 @@
  * These functions check only the form of a body. The leader decides whether the change is possible.
  */
 
-import { fieldsIn, isCount, isObject, parseJson } from "../support/json/json.ts";
+import { fieldsIn, isCount, isObject, parseJson } from "../../support/json/json.ts";
 import type { ChangeRequest, RequestedChange, TransferRequest } from "./membership.ts";
 
 export function readChangeRequest(body: Uint8Array): ChangeRequest | string {

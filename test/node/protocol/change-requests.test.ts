@@ -1,7 +1,7 @@
 /** Tests that valid changes and transfers are read as they were sent, and that a wrong field is named. */
 
 import { expect, test } from "vitest";
-import { readChangeRequest, readTransferRequest, unknownFields } from "../../src/protocol/change-requests.ts";
+import { readChangeRequest, readTransferRequest, unknownFields } from "../../../src/node/protocol/change-requests.ts";
 
 const bytes = (value: unknown): Uint8Array =>
   new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));

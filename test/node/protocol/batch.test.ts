@@ -1,10 +1,10 @@
 /** The encoding of a batch's results. */
 
-import { MalformedError } from "../../src/support/bytes/records.ts";
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import { MalformedError } from "../../../src/support/bytes/records.ts";
+import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decodeOutcomes, encodeOutcomes } from "../../src/protocol/batch.ts";
+import { decodeOutcomes, encodeOutcomes } from "../../../src/node/protocol/batch.ts";
 
 const outcome: fc.Arbitrary<CallOutcome> = fc.oneof(
   fc.record({ done: fc.constant(true as const), result: fc.uint8Array(), index: fc.maxSafeNat() }),

@@ -1,7 +1,7 @@
 /** The contract between a replicated log and the state machine that it drives. */
 
-import type { CommittedCommand } from "./node/contract/command.ts";
-import type { StateMachineHooks } from "./node/contract/hooks.ts";
+import type { CommittedCommand } from "./contract/command.ts";
+import type { StateMachineHooks } from "./contract/hooks.ts";
 
 /**
  * A deterministic state machine over SQL (Raft paper, section 2). Every node applies the same commands in the same

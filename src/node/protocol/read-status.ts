@@ -1,7 +1,7 @@
 /** Validates the status that a node has returned. */
 
 import type { NodeStatus } from "./calls.ts";
-import { parseJson } from "../support/json/json.ts";
+import { parseJson } from "../../support/json/json.ts";
 
 /** Reads the status of a node, which may run another version. Undefined if a field is missing that this version needs. */
 export function readStatus(bytes: Uint8Array): NodeStatus | undefined {

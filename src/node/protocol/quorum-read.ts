@@ -6,7 +6,7 @@
  * every committed write.
  */
 
-import { ByteReader, ByteWriter, unlessMalformed } from "../support/bytes/records.ts";
+import { ByteReader, ByteWriter, unlessMalformed } from "../../support/bytes/records.ts";
 
 /** Voters with the same log encode the same bytes. */
 export interface VoterAnswer {

@@ -5,7 +5,7 @@
  * (`same-world.ts`). The code can use the results as secrets, so the generator is a cipher.
  */
 
-import { encodeHex } from "../support/bytes/hex.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
 
 /** The ChaCha20 generator (RFC 8439, section 2.3). Its known outputs do not reveal its other outputs. */
 export class Chance {

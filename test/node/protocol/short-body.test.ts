@@ -1,8 +1,8 @@
 /** Tests that a node reads the body of a call in each form that 0.9.0 sends. */
 
 import { expect, test } from "vitest";
-import { encodeBase64 } from "../../src/support/bytes/base64.ts";
-import { readCallBody } from "../../src/protocol/short-body.ts";
+import { encodeBase64 } from "../../../src/support/bytes/base64.ts";
+import { readCallBody } from "../../../src/node/protocol/short-body.ts";
 
 const body = Uint8Array.from({ length: 2048 }, (_, at) => at % 256);
 const read = (init: RequestInit) => readCallBody(new Request("https://node.internal/propose", init));

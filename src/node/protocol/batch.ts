@@ -5,9 +5,9 @@
  * of its own, and can succeed or be refused by itself. So the response has one outcome for each.
  */
 
-import { ByteReader, ByteWriter } from "../support/bytes/records.ts";
+import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
 import type { RefusalCode, CallOutcome } from "./calls.ts";
-import { decodeParts, encodeParts } from "../support/bytes/parts.ts";
+import { decodeParts, encodeParts } from "../../support/bytes/parts.ts";
 
 /** The most commands in a batch. */
 export const maxBatchCommands = 1000;
