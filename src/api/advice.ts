@@ -1,7 +1,7 @@
 /** The advice for callers that write URLs and headers. */
 
-import type { Advice } from "../cluster/base/advice.ts";
-import type { ApiError } from "../cluster/base/errors.ts";
+import type { Advice } from "../group/base/advice.ts";
+import type { ApiError } from "../group/base/errors.ts";
 
 /** The advice of a door that takes idempotency keys under this name. */
 export function keyAdvice(key: string): Pick<Advice, "key" | "retry"> {

@@ -7,9 +7,9 @@
  * already sent by then, so a later error becomes a last event named `failure`.
  */
 
-import { ApiError, internalError, statusOfCode } from "../cluster/base/errors.ts";
-import type { Position } from "../cluster/routing/transport/node-call.ts";
-import type { SentWrites } from "../cluster/client/sent-writes.ts";
+import { ApiError, internalError, statusOfCode } from "../group/base/errors.ts";
+import type { Position } from "../group/routing/transport/node-call.ts";
+import type { SentWrites } from "../group/client/sent-writes.ts";
 import { StreamBody } from "./body/stream-body.ts";
 import { type GroupRequest, groupRequest, type RouteCall } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";

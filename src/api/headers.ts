@@ -9,13 +9,13 @@ import { decodeBase64Url, encodeBase64Url } from "../support/bytes/base64.ts";
 import { writeExactJson } from "../support/json/exact-json.ts";
 import { jsonLossOf, lossOverRpc } from "../support/json/json-loss.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../support/bytes/records.ts";
-import type { Position } from "../cluster/routing/transport/node-call.ts";
+import type { Position } from "../group/routing/transport/node-call.ts";
 import type { IdempotencyKey } from "../cluster/base/idempotency.ts";
 import type { ExpectedKey } from "../cluster/store/store.ts";
 import { parseMetadata } from "../kv/item-json.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxMetadataBytes } from "../kv/limits.ts";
 import { isHuge } from "../support/memory/size.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import type { Refuse } from "./parse.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** Query parameters of requests, including the cursors between the pages of a list. */
 
 import { decodeBase64Url, encodeBase64Url } from "../support/bytes/base64.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import { maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { decodePercent, parseCount, type Refuse } from "./parse.ts";
 

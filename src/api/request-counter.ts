@@ -6,7 +6,7 @@
  */
 
 import { hasGroup } from "../cluster/access/access.ts";
-import { askMonitor } from "../cluster/base/monitor.ts";
+import { askMonitor } from "../group/base/monitor.ts";
 import { isTokenId } from "../cluster/access/secret.ts";
 import { isGroupName } from "../support/settings/env.ts";
 import { addCount, type RequestCount, sendAfterMs } from "../node/protocol/monitor.ts";

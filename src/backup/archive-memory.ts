@@ -7,8 +7,8 @@
  */
 
 import { outOfMemory } from "../api/body/request-memory.ts";
-import { ApiError } from "../cluster/base/errors.ts";
-import type { Target } from "../cluster/access/target.ts";
+import { ApiError } from "../group/base/errors.ts";
+import type { Target } from "../group/base/target.ts";
 import { type AnswerHolder, isolate, type Share, withShare } from "../support/memory/memory.ts";
 
 /**

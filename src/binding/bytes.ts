@@ -3,7 +3,7 @@
 import { readStream } from "../api/body/body.ts";
 import { noSurrogates } from "../api/body/json-fields.ts";
 import type { RequestMemory } from "../api/body/request-memory.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import { maxValueBytes } from "../kv/limits.ts";
 import { largeValueAdvice } from "../support/large-values.ts";
 

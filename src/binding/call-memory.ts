@@ -11,7 +11,7 @@
 
 import { maxJsonBytes } from "../api/body/json-fields.ts";
 import { bodyCopies, freeBodyBytes, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
 import type { Item, OperationResult } from "../kv/model.ts";

@@ -5,7 +5,7 @@ import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import type { Waiter, WaiterId } from "../cluster/coordination/waiter.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

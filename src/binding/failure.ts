@@ -1,10 +1,10 @@
 /** Errors of the binding, which reach other Workers without their class. */
 
-import { ApiError, type ErrorCode, internalError } from "../cluster/base/errors.ts";
-import { SentWrites } from "../cluster/client/sent-writes.ts";
+import { ApiError, type ErrorCode, internalError } from "../group/base/errors.ts";
+import { SentWrites } from "../group/client/sent-writes.ts";
 import { showsEffect } from "../cluster/base/answers.ts";
 import { keyAdvice } from "../api/advice.ts";
-import { type Advice, plainAdvice } from "../cluster/base/advice.ts";
+import { type Advice, plainAdvice } from "../group/base/advice.ts";
 
 export const bindingAdvice: Advice = {
   ...plainAdvice,

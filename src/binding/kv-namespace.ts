@@ -9,8 +9,8 @@ import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
 import { isPrivate, privateRoot } from "../kv/private-keys.ts";
 import { prefixEnd } from "../kv/key-text.ts";
-import { type ApiError, statusOfCode } from "../cluster/base/errors.ts";
-import type { SentWrites } from "../cluster/client/sent-writes.ts";
+import { type ApiError, statusOfCode } from "../group/base/errors.ts";
+import type { SentWrites } from "../group/client/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../support/settings/env.ts";
 import type { Item } from "../kv/model.ts";
@@ -37,7 +37,7 @@ import {
 } from "./kv-rules.ts";
 import { bulkValueAs, metadataIn, valueAs } from "./kv-values.ts";
 import { type BindingProps, openStore } from "./session.ts";
-import { plainAdvice } from "../cluster/base/advice.ts";
+import { plainAdvice } from "../group/base/advice.ts";
 
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();

@@ -7,7 +7,7 @@
 
 import { type Fields, noSurrogates } from "../api/body/json-fields.ts";
 import { cursorRule, decodeListCursor, encodeListCursor } from "../api/parameters.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { parseCount } from "../api/parse.ts";

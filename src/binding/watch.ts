@@ -3,7 +3,7 @@
 import { spanFields } from "../api/accepted.ts";
 import { RpcTarget } from "cloudflare:workers";
 import type { Fields } from "../api/body/json-fields.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { openWatch, type StoreWatch } from "../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../cluster/watch/watch-cursor.ts";

@@ -5,7 +5,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { warnOfPlainText } from "../client/base/arguments.ts";
 import { withScheme } from "../client/transport/connect-options.ts";
-import { isBoundName } from "../support/group-name.ts";
+import { isBoundName } from "../group/base/group-name.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 /** The address of `npm start`. */

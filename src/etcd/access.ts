@@ -2,7 +2,7 @@
 
 import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, lookupFor } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
-import type { Target } from "../cluster/access/target.ts";
+import type { Target } from "../group/base/target.ts";
 import { readUserToken } from "../cluster/system/users/password.ts";
 import { type Env, isIdentifier } from "../support/settings/env.ts";
 import { invalidArgument, StatusError } from "./status.ts";

@@ -1,10 +1,10 @@
 /** The context of one call of etcd's API, and the response header with its numeric ids. */
 
 import type { Authorizer } from "../api/auth/auth.ts";
-import type { ClusterClient } from "../cluster/client/cluster-client.ts";
-import type { Position } from "../cluster/routing/transport/node-call.ts";
+import type { ClusterClient } from "../group/client/cluster-client.ts";
+import type { Position } from "../group/routing/transport/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import type { Target } from "../cluster/access/target.ts";
+import type { Target } from "../group/base/target.ts";
 import { BoundedMap } from "../support/memory/bounded-map.ts";
 import type { ResponseHeader } from "./messages.ts";
 

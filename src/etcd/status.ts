@@ -6,7 +6,7 @@
  * keep a write whose outcome is unknown from looking like a refusal.
  */
 
-import { ApiError, type ErrorCode, logBug } from "../cluster/base/errors.ts";
+import { ApiError, type ErrorCode, logBug } from "../group/base/errors.ts";
 import { httpAdvice } from "../api/advice.ts";
 
 /** gRPC codes by name, with the HTTP status that etcd's gateway returns for each. */

@@ -2,7 +2,7 @@
 
 import { StreamBody } from "../api/body/stream-body.ts";
 import { type Access, enterAs } from "../cluster/access/access.ts";
-import { ApiError } from "../cluster/base/errors.ts";
+import { ApiError } from "../group/base/errors.ts";
 import { answerCopies, isolate } from "../support/memory/memory.ts";
 import type { Send } from "./method.ts";
 import { SocketInbox } from "./socket-inbox.ts";

@@ -20,14 +20,14 @@ import { Parameters } from "../api/parameters.ts";
 import { type Handlers, plainResource, type Resource } from "../api/routes/resource.ts";
 import { type Access, requireWholeDeployment } from "../cluster/access/access.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
-import { groupTarget, type Target } from "../cluster/access/target.ts";
-import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
-import type { ClusterClient } from "../cluster/client/cluster-client.ts";
+import { groupTarget, type Target } from "../group/base/target.ts";
+import { ApiError, groupDeleted } from "../group/base/errors.ts";
+import type { ClusterClient } from "../group/client/cluster-client.ts";
 import { replicatedBindings } from "../cluster/health/bindings.ts";
 import { boundClasses, classBindings, hasObjects } from "../cluster/objects/classes.ts";
 import { type Env, hasStore, nodesOf } from "../support/settings/env.ts";
 import type { GroupKind } from "../node/protocol/calls.ts";
-import { clientOf, groupEnvironment, hasClient } from "../cluster/client/binding-clients.ts";
+import { clientOf, groupEnvironment, hasClient } from "../group/client/binding-clients.ts";
 import { groupOf, isHashedName } from "../replicated/calls/object-names.ts";
 
 /** An existing group, with the client that reaches it. */

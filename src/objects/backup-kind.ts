@@ -1,6 +1,6 @@
 /** What the backups in the bucket ask of a replicated class, and of a user's state machine. */
 
-import type { Target } from "../cluster/access/target.ts";
+import type { Target } from "../group/base/target.ts";
 import type { ObjectEntry } from "../node/registry/entries.ts";
 import type { NoticeKey } from "../node/protocol/machine-exports.ts";
 import type { BackupStatus } from "../replicated/base/replicated-class.ts";

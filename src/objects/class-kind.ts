@@ -1,10 +1,10 @@
 /** Backs up and restores an object of a replicated class. */
 
-import { ApiError } from "../cluster/base/errors.ts";
-import { putStream } from "../cluster/streams/export-bucket.ts";
+import { ApiError } from "../group/base/errors.ts";
+import { putStream } from "../group/backups/export-bucket.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
 import { withName } from "../replicated/calls/object-calls.ts";
-import { clientOf } from "../cluster/client/binding-clients.ts";
+import { clientOf } from "../group/client/binding-clients.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { decodeResult } from "../replicated/codec/call-codec.ts";
 import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";

@@ -2,18 +2,18 @@
 
 import { readFields, readId } from "../api/members-request.ts";
 import { jsonResponse } from "../api/respond.ts";
-import { ApiError } from "../cluster/base/errors.ts";
-import { reportGroup } from "../cluster/members/node-status.ts";
-import { recoverGroup } from "../cluster/recovery/recovery.ts";
-import { skipEntry } from "../cluster/recovery/skip-entry.ts";
+import { ApiError } from "../group/base/errors.ts";
+import { reportGroup } from "../group/members/node-status.ts";
+import { recoverGroup } from "../group/recovery/recovery.ts";
+import { skipEntry } from "../group/recovery/skip-entry.ts";
 import { recordRecovery, refuseDeletedNode } from "../cluster/system/groups/deletion.ts";
 import { systemGroup } from "../support/settings/env.ts";
 import { probe } from "../kv/operations.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
-import { chooseNode } from "../machines/choose-node.ts";
+import { chooseNode } from "../group/state-machines/choose-node.ts";
 import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { classProbe } from "../replicated/caller/admin.ts";
-import { isBoundName } from "../support/group-name.ts";
+import { isBoundName } from "../group/base/group-name.ts";
 import { type AnyGroupRequest, anyGroupResource } from "./any-group.ts";
 import { describeGroup } from "./group-status.ts";
 

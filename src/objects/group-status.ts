@@ -1,6 +1,6 @@
 /** Reports the nodes, the health, the backup and the cost of one group of any kind. */
 
-import { plansClass } from "../cluster/base/backup-plan.ts";
+import { plansClass } from "../group/backups/backup-plan.ts";
 import { readBackupNote } from "../backup/archive/outcomes.ts";
 import { type BackupState, backupStateOf, identityOf } from "../cluster/health/backup-age.ts";
 import { costOf, usageOf } from "../cluster/health/cost.ts";
@@ -8,10 +8,10 @@ import { emptyStartFindings } from "../cluster/health/empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "../cluster/health/findings.ts";
 import { groupStateOf, isHalfRestored } from "../cluster/health/group-state.ts";
 import { findUnheardPeers } from "../cluster/health/unheard-peers.ts";
-import { type GroupReport, maxStatusMs, reportGroup } from "../cluster/members/node-status.ts";
+import { type GroupReport, maxStatusMs, reportGroup } from "../group/members/node-status.ts";
 import { boundClasses } from "../cluster/objects/classes.ts";
 import type { Env } from "../support/settings/env.ts";
-import { isBoundName } from "../support/group-name.ts";
+import { isBoundName } from "../group/base/group-name.ts";
 import { awaitUpTo } from "../support/time/time.ts";
 import type { NamedGroup } from "./any-group.ts";
 

@@ -8,19 +8,19 @@
  * them here.
  */
 
-import { plansClass } from "../cluster/base/backup-plan.ts";
-import { callBucket } from "../cluster/base/bucket.ts";
-import { ApiError, returning } from "../cluster/base/errors.ts";
+import { plansClass } from "../group/backups/backup-plan.ts";
+import { callBucket } from "../group/backups/bucket.ts";
+import { ApiError, returning } from "../group/base/errors.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
-import { maxStatusMs } from "../cluster/members/node-status.ts";
+import { maxStatusMs } from "../group/members/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
 import { earlierObjects } from "../cluster/objects/predecessors.ts";
-import type { Registry } from "../cluster/objects/registry.ts";
+import type { Registry } from "../group/backups/registry.ts";
 import type { ObjectBackup, ObjectEntry } from "../node/registry/entries.ts";
-import { exportFormats } from "../cluster/streams/export-frames.ts";
-import { type Target, within } from "../cluster/access/target.ts";
+import { exportFormats } from "../group/backups/export-frames.ts";
+import { type Target, within } from "../group/base/target.ts";
 import type { Env } from "../support/settings/env.ts";
-import { clientOf } from "../cluster/client/binding-clients.ts";
+import { clientOf } from "../group/client/binding-clients.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import type { BackupKind } from "./backup-kind.ts";
 import { classKind } from "./class-kind.ts";

@@ -1,15 +1,15 @@
 /** Backs up and restores a group of a user's state machine. */
 
-import { type Target, within } from "../cluster/access/target.ts";
-import { ApiError, groupDeleted } from "../cluster/base/errors.ts";
-import { idsOf, isMajority } from "../cluster/members/node-status.ts";
-import { readExport, storeExport } from "../machines/export.ts";
-import { type InspectedGroup, inspectGroup, silenceMs } from "../machines/inspection.ts";
-import { restoreGroup } from "../machines/restore.ts";
+import { type Target, within } from "../group/base/target.ts";
+import { ApiError, groupDeleted } from "../group/base/errors.ts";
+import { idsOf, isMajority } from "../group/members/node-status.ts";
+import { readExport, storeExport } from "../group/state-machines/export.ts";
+import { type InspectedGroup, inspectGroup, silenceMs } from "../group/state-machines/inspection.ts";
+import { restoreGroup } from "../group/state-machines/restore.ts";
 import { parseJson } from "../support/json/json.ts";
 import { type ExportRequest, type NoticeKey, transferPath } from "../node/protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../node/protocol/membership.ts";
-import { clientOf } from "../cluster/client/binding-clients.ts";
+import { clientOf } from "../group/client/binding-clients.ts";
 import type { BackupKind, Cover } from "./backup-kind.ts";
 
 export const machineKind: BackupKind = {

@@ -9,13 +9,13 @@
  */
 
 import { ignoringLock } from "../support/platform/bucket-calls.ts";
-import { ApiError, ignoring } from "../cluster/base/errors.ts";
+import { ApiError, ignoring } from "../group/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
-import { Registry } from "../cluster/objects/registry.ts";
+import { Registry } from "../group/backups/registry.ts";
 import type { ObjectBackup } from "../node/registry/entries.ts";
-import type { Target } from "../cluster/access/target.ts";
+import type { Target } from "../group/base/target.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";
-import { getStream } from "../cluster/streams/export-bucket.ts";
+import { getStream } from "../group/backups/export-bucket.ts";
 import { unrestoredText } from "../node/protocol/machine-exports.ts";
 import type { ObjectRestoreChoice } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";

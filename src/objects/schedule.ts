@@ -8,7 +8,7 @@
  */
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
-import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { readBackupPlan } from "../group/backups/backup-plan.ts";
 import { isLocked } from "../support/platform/bucket-calls.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";

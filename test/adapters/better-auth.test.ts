@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { raftStorage } from "../../src/adapters/better-auth.ts";
 import { connect } from "../../src/client/index.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 const worker = new TestWorker();
 const raft = connect({ fetch: (input, init) => worker.send(init.method ?? "GET", input, init) });

@@ -4,7 +4,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { bindingUrl } from "../../src/client/transport/http.ts";
 import { connect, type Fetch } from "../../src/client/index.ts";
 import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 import { patience } from "../support/patience.ts";
 
 let worker: TestWorker;

@@ -1,6 +1,6 @@
 /** Single requests to a Worker over fake nodes, as a client would make them. */
 
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 export interface ErrorBody {
   readonly error: { readonly code: string; readonly message: string; readonly ambiguous: boolean };

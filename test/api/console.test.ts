@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { consolePolicy, labPath } from "../../src/api/routes/console.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 test("the page finds its script behind a proxy that removes a prefix", async () => {

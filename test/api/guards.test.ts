@@ -1,14 +1,14 @@
 /** Tests the guards around groups: their creation, their tokens, the system group, and the log of administration. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { systemTarget } from "../../src/cluster/store/store-target.ts";
 import { type Env, systemGroup } from "../../src/support/settings/env.ts";
 import { monitorObject } from "../../src/node/protocol/monitor.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { faults } from "../cluster/faults.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
+import { faults } from "../group/faults.ts";
 import { TestClient } from "./client.ts";
 
 interface Reply {

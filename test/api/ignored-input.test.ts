@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { describeOperations } from "../../src/api/openapi/document.ts";
 import { queryOf } from "../../src/api/openapi/schema.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { unknownNames } from "../support/unknown-names.ts";
 import { TestClient } from "./client.ts";
 

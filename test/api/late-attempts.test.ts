@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { internalPath } from "../../src/node/protocol/calls.ts";
-import { type Fault, faults, on } from "../cluster/faults.ts";
+import { type Fault, faults, on } from "../group/faults.ts";
 import { TestClient } from "./client.ts";
 import { StoreApp } from "./store-client.ts";
 

@@ -4,12 +4,12 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { StreamReader } from "../../src/api/streamed-commands.ts";
 import { accessTo, type Grant } from "../../src/cluster/access/access.ts";
 import { decodeLimitedStream, encodeLimitedStream } from "../../src/cluster/access/access-codec.ts";
-import { ClusterClient, type NodeAnswer } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient, type NodeAnswer } from "../../src/group/client/cluster-client.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import { newestRules } from "../../src/kv/rules.ts";
 import type { StreamNode } from "../../src/node/protocol/stream.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());
 afterEach(() => void vi.useRealTimers());

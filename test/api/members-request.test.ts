@@ -1,7 +1,7 @@
 /** Changes of members, read from JSON. */
 
 import { describe, expect, test } from "vitest";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import { readChanges } from "../../src/api/members-request.ts";
 
 function requestOf(body: unknown): Request {

@@ -1,13 +1,13 @@
 /** Members, transfers and recovery over HTTP. */
 
 import { describe, expect, test } from "vitest";
-import { membershipStatus } from "../../src/cluster/base/errors.ts";
+import { membershipStatus } from "../../src/group/base/errors.ts";
 import { internalPath, type MemberStatus, type RefusalCode } from "../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { pause } from "../../src/support/time/time.ts";
 import { failure, TestClient } from "./client.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { type Fault, faults, on, refuse } from "../cluster/faults.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
+import { type Fault, faults, on, refuse } from "../group/faults.ts";
 
 const member = (id: string, more: Partial<MemberStatus> = {}): MemberStatus => {
   return { id, role: "voter", promoting: false, ...more };

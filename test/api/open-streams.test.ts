@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { eventStreamResponse } from "../../src/api/event-stream.ts";
 import { Place } from "../../src/cluster/coordination/place.ts";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import { maxOpenRequests, maxWatchesBytes, requestBytes, watchBytes } from "../../src/support/memory/memory.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";

@@ -1,16 +1,16 @@
 /** Repeated requests: each line of a sequence is decided once, and no check comes before the idempotency key. */
 
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { GroupDirectory } from "../../src/cluster/system/groups/directory.ts";
 import { systemGroup } from "../../src/support/settings/env.ts";
 import { decodeParts } from "../../src/support/bytes/parts.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";
 import { linesOf } from "../backup/backup-client.ts";
-import type { FakeGroup } from "../cluster/fake-group.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { faults } from "../cluster/faults.ts";
+import type { FakeGroup } from "../group/fake-group.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
+import { faults } from "../group/faults.ts";
 import { failure, TestClient } from "./client.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -1,10 +1,10 @@
 /** Tests what a token opens while the group with the tokens is out of reach. */
 
 import { expect, test } from "vitest";
-import { defaultTimeoutMs } from "../../src/cluster/access/target.ts";
+import { defaultTimeoutMs } from "../../src/group/base/target.ts";
 import { systemGroup } from "../../src/support/settings/env.ts";
-import { faults } from "../cluster/faults.ts";
-import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
+import { faults } from "../group/faults.ts";
+import { elapse, useVirtualTime } from "../group/virtual-time.ts";
 import { failure, TestClient } from "./client.ts";
 
 useVirtualTime();

@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemGroup } from "../../src/support/settings/env.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { faults } from "../cluster/faults.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
+import { faults } from "../group/faults.ts";
 import { failure, TestClient } from "./client.ts";
 
 const first = { authorization: "Bearer first-admin" };

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { runBackups } from "../../src/backup/archive/schedule.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { BackupClient } from "./backup-client.ts";

@@ -1,7 +1,7 @@
 /** Random histories with interrupted backups: each restored moment and each export equals a model. */
 
 import { afterEach, assert, expect, test, vi } from "vitest";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { Random } from "../sim/random.ts";
 import { extent } from "../support/extent.ts";
 import { BackupClient, type Json } from "./backup-client.ts";

@@ -1,11 +1,11 @@
 /** A key keeps its lifetime and its metadata in an export and in a revert. */
 
 import { expect, test } from "vitest";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { exactRules } from "../../src/kv/rules.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { BackupClient } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
 

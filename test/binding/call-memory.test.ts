@@ -9,7 +9,7 @@ import { copy, put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { maxOpenRequests } from "../../src/support/memory/memory.ts";
 import { pause } from "../../src/support/time/time.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { useBudget } from "../support/use-budget.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());

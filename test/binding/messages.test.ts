@@ -6,10 +6,10 @@ import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
 import { forbidden, noAccess } from "../../src/cluster/access/access.ts";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
-import { ApiError, inDoubt } from "../../src/cluster/base/errors.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
+import { ApiError, inDoubt } from "../../src/group/base/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { largeValueAdvice } from "../../src/support/large-values.ts";
 import { storeRefusal } from "../../src/cluster/store/refusals.ts";
 

@@ -9,7 +9,7 @@ import { put } from "../../src/binding/writing.ts";
 import { bindingUrl } from "../../src/client/transport/http.ts";
 import { connect, RaftAdmin, type RaftBinding } from "../../src/client/index.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());
 

@@ -7,7 +7,7 @@ import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 const lines = Array.from({ length: 500 }, (_, at) => `{"key":"k${at}","value":"grün"}\n`);
 const body = `{"export":{"format":1,"revision":1}}\n${lines.join("")}`;

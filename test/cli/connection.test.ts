@@ -7,7 +7,7 @@ import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import type { EntriesOptions } from "../../src/cli/store.ts";
 import { connect, type Fetch, RaftAdmin, type RaftClient, type Span } from "../../src/client/index.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 

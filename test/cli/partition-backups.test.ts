@@ -10,10 +10,10 @@ import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { connect, RaftAdmin, type RaftClient, RaftError } from "../../src/client/index.ts";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 
 const url = "http://localhost";
 let server: BackupClient;

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 const backupOf = (group: string): string => `${JSON.stringify({ export: { format: 1, group } })}\n`;
 

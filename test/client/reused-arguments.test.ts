@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { raftDriver } from "../../src/adapters/unstorage.ts";
 import { connect, type Fetch, key as keyOf } from "../../src/client/index.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 let worker: TestWorker;
 const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

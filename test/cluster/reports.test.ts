@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { packageVersion } from "../../src/node/protocol/version.ts";
 import { failure, TestClient } from "../api/client.ts";
-import { FakeNamespace, regionOf } from "./fake-namespace.ts";
-import { faults } from "./faults.ts";
+import { FakeNamespace, regionOf } from "../group/fake-namespace.ts";
+import { faults } from "../group/faults.ts";
 
 interface Report {
   readonly nodes: readonly { readonly id: string; readonly reachable: boolean; readonly reason?: string }[];

@@ -1,7 +1,7 @@
 /** Tests users and roles as etcd's clients meet them. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { usersKey } from "../../src/cluster/system/users/record.ts";
 import { systemGroup } from "../../src/support/settings/env.ts";

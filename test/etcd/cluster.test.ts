@@ -2,18 +2,18 @@
 
 import { describe, expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/auth/auth.ts";
-import type { Position } from "../../src/cluster/routing/transport/node-call.ts";
+import type { Position } from "../../src/group/routing/transport/node-call.ts";
 import { readStatus } from "../../src/node/protocol/read-status.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";
 import { statusOf } from "../../src/etcd/status.ts";
-import type { ClusterClient, NodeAnswer } from "../../src/cluster/client/cluster-client.ts";
-import { ApiError, type ErrorCode } from "../../src/cluster/base/errors.ts";
+import type { ClusterClient, NodeAnswer } from "../../src/group/client/cluster-client.ts";
+import { ApiError, type ErrorCode } from "../../src/group/base/errors.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../src/node/protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../src/node/protocol/membership.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import type { Json } from "./etcd-app.ts";
 
 const position: Position = { node: "n1", term: "3", index: "8", leader: "n1", generation: 0 };

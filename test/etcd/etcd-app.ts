@@ -1,8 +1,8 @@
 /** Sends requests of etcd's clients to a Worker over fake nodes. */
 
 import type { Env } from "../../src/support/settings/env.ts";
-import type { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
+import type { FakeNamespace } from "../group/fake-namespace.ts";
+import { TestWorker } from "../group/test-worker.ts";
 
 export type Json = Record<string, unknown>;
 

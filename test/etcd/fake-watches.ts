@@ -1,15 +1,15 @@
 /** Streams of watch messages that a test writes itself, instead of a node. */
 
 import type { Authorizer } from "../../src/api/auth/auth.ts";
-import type { Position } from "../../src/cluster/routing/transport/node-call.ts";
+import type { Position } from "../../src/group/routing/transport/node-call.ts";
 import type { Call } from "../../src/etcd/call.ts";
-import type { ClusterClient, MessageStream } from "../../src/cluster/client/cluster-client.ts";
+import type { ClusterClient, MessageStream } from "../../src/group/client/cluster-client.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
-import type { SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
+import type { SubscribeOptions } from "../../src/group/streams/subscription.ts";
 import type { Item } from "../../src/kv/model.ts";
 import type { WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/watch-model.ts";
 import { decodeWatchRequest, encodeWatchMessage } from "../../src/kv/watch-codec.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 
 const position: Position = { node: "n2", term: "7", index: "9", leader: "n1", generation: 0 };
 

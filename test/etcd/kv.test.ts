@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { internalPath } from "../../src/node/protocol/calls.ts";
-import { faults } from "../cluster/faults.ts";
+import { faults } from "../group/faults.ts";
 import { base64, EtcdApp, told } from "./etcd-app.ts";
 
 const a = base64("a");

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { maxStoredValueBytes } from "../../src/kv/limits.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { base64, EtcdApp } from "./etcd-app.ts";
 
 /** As JSON, each of its bytes has six characters. */

@@ -1,7 +1,7 @@
 /** etcd's Lease, Lock and Election services over HTTP. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import type { Call } from "../../src/etcd/call.ts";
 import { keepAlive as serveRenewals } from "../../src/etcd/services/lease.ts";

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/auth/auth.ts";
-import type { ClusterClient, NodeQuery } from "../../src/cluster/client/cluster-client.ts";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import type { ClusterClient, NodeQuery } from "../../src/group/client/cluster-client.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";
@@ -11,7 +11,7 @@ import { methods } from "../../src/etcd/methods.ts";
 import { statusOf } from "../../src/etcd/status.ts";
 import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import type { StoreStatus } from "../../src/node/protocol/calls.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import type { Json } from "./etcd-app.ts";
 
 const position = { node: "n1", term: "3", index: "8", leader: "n1", generation: 0 };

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { statusOf, StatusError } from "../../src/etcd/status.ts";
-import { ApiError } from "../../src/cluster/base/errors.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
 import type { StoreRefusal } from "../../src/kv/model.ts";
 import { storeRefusal } from "../../src/cluster/store/refusals.ts";
 

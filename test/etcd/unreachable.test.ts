@@ -1,8 +1,8 @@
 /** Tests the errors of etcd's API when no node responds. */
 
 import { expect, test } from "vitest";
-import { faults } from "../cluster/faults.ts";
-import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
+import { faults } from "../group/faults.ts";
+import { elapse, useVirtualTime } from "../group/virtual-time.ts";
 import { EtcdApp } from "./etcd-app.ts";
 
 useVirtualTime();

@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeLengthPrefixed } from "../../src/support/bytes/parts.ts";
-import { NodeStream } from "../../src/cluster/streams/node-stream.ts";
-import { ResumingStream, type SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
+import { NodeStream } from "../../src/group/streams/node-stream.ts";
+import { ResumingStream, type SubscribeOptions } from "../../src/group/streams/subscription.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import type { WatchMessage } from "../../src/kv/watch-model.ts";

@@ -14,7 +14,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "idle group never wakes": [held, "dueMs === Infinity", "true", file, "runs a timer"],
   "held effect is abandoned": [held, "this.parts.effects.hold(clock);", "", file, "effects wait"],
   "node of a class stays open": [
-    "cluster/access/maintenance",
+    "group/base/maintenance",
     'return maintenanceOf(env) === "all";',
     "return false;",
     file,

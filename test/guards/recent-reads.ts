@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [reads, scenes] = ["cluster/client/recent-reads", "world/client/recent-reads"];
+const [reads, scenes] = ["group/client/recent-reads", "world/client/recent-reads"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "cache counts the node's age": [reads, "Date.now() - ageAtNodeMs", "Date.now()", scenes, "1800 ms ago"],

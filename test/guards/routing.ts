@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-export const folder = "cluster/routing";
+export const folder = "group/routing";
 
 const [monitor, health, view] = ["health/leader-monitor", "health/node-health", "group-view"];
 const [policy, rounds, views] = ["retry-policy", "node-rounds", "routing/group-view"];
@@ -14,7 +14,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "one search for shared calls": [view, "if (isTaken ||", "if (", views, "searches"],
   "four searches": [view, "maxDiscoveries = 4", "maxDiscoveries = 99", views, "searches"],
   "unwatched crowd": [view, "this.crowd > maxWatchingCalls", "false", views, "crowd"],
-  "overload pause": [view, "overloadPauseMs = 100", "overloadPauseMs = 0", "cluster/slow/cluster", "for a moment"],
+  "overload pause": [view, "overloadPauseMs = 100", "overloadPauseMs = 0", "group/slow/cluster", "for a moment"],
   "call window": ["transport/call-window", "this.taken >= size", "0 < 0", "transport/call-window", ""],
   "first calls": ["leader-search", "this.isDelayedAt(leader)", "false", "world/routing/shared-calls", "100 calls"],
   "first calls in a bundle": [
@@ -35,7 +35,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "memory of searches": ["inquiries", "maxSearchLoad = 2", "maxSearchLoad = 99", "routing/inquiries", ""],
   "one open status": ["node-client", "openCalls.get(member.id) ??", "", "routing/leader-search", "six calls"],
   "shared finding": ["retry-loop", "this.explain(finding)", "", "routing/leader-search", "the reason"],
-  "limit of hops": ["leader-search", ">= target.members.length", ">= 999", "cluster/slow/cluster", "in circles"],
+  "limit of hops": ["leader-search", ">= target.members.length", ">= 999", "group/slow/cluster", "in circles"],
   "stranded node": [health, "strandedForMs = 10_000", "strandedForMs = 0", "health/node-health", ""],
   "slow node": [health, '? "slow"', '? "healthy"', "health/node-health", ""],
   "deposed leader": [policy, "attempt.isDeposed", "false", "routing/retry-policy", "abandoned"],
@@ -65,7 +65,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "omitted attempts": [late, "next.forgottenIndex =", "", "calls/late-attempts", "omits"],
   "outdated attempts": [writes, "stored.lastIndex === resumedIndex", "true", "world/store/kept-attempts", "outdated"],
   "check before a revocation": [
-    "../store/store",
+    "../../cluster/store/store",
     "keyOfRead(once), { isLine: true }",
     "keyOfRead(once)",
     "client/coordination/own-release",

@@ -5,7 +5,7 @@ import * as present from "../../src/client/index.ts";
 import { authorRoot, type PrivateKind, privateKindOf, privateKinds } from "../../src/kv/private-keys.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../group/fake-namespace.ts";
 import { loadClient, loadRelease } from "../released/nodes.ts";
 import { asRequest } from "../support/wait-order.ts";
 

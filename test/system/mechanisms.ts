@@ -1,7 +1,7 @@
 /** Counts in virtual time what a mechanism for load saves: each load runs with the mechanism, and again without it. */
 
-import { GroupView } from "../../src/cluster/routing/group-view.ts";
-import { RetryLoop } from "../../src/cluster/routing/retry-loop.ts";
+import { GroupView } from "../../src/group/routing/group-view.ts";
+import { RetryLoop } from "../../src/group/routing/retry-loop.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Applier } from "../../src/node/turn/applier.ts";

@@ -1,12 +1,12 @@
 /** Deliberate bugs that the system simulator must find. */
 
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
-import { CallBundler, type WaitingCall } from "../../src/cluster/routing/transport/call-bundler.ts";
-import { reportGroup } from "../../src/cluster/members/node-status.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
+import { CallBundler, type WaitingCall } from "../../src/group/routing/transport/call-bundler.ts";
+import { reportGroup } from "../../src/group/members/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
-import { unreachable } from "../../src/cluster/routing/transport/node-call.ts";
-import { SentWrites } from "../../src/cluster/client/sent-writes.ts";
-import type { Target } from "../../src/cluster/access/target.ts";
+import { unreachable } from "../../src/group/routing/transport/node-call.ts";
+import { SentWrites } from "../../src/group/client/sent-writes.ts";
+import type { Target } from "../../src/group/base/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Deduplicator } from "../../src/kv/store/idempotency/deduplicator.ts";
 import { KeyRuns } from "../../src/kv/store/idempotency/key-runs.ts";

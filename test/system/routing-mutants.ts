@@ -1,6 +1,6 @@
 /** Deliberate bugs in reads without the leader, and in repetitions of writes without a key. */
 
-import { QuorumRead } from "../../src/cluster/routing/quorum-read.ts";
+import { QuorumRead } from "../../src/group/routing/quorum-read.ts";
 import { ClientRequests } from "../../src/node/calls/client-requests.ts";
 import { WriteAttempts } from "../../src/node/calls/write-attempts.ts";
 import type { CallOutcome } from "../../src/node/protocol/calls.ts";

@@ -1,6 +1,6 @@
 /** Deliberate bugs in streams of commands, and in other sequences that clients repeat. */
 
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";

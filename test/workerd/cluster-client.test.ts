@@ -1,9 +1,9 @@
 /** Tests the Worker's client with a group of real nodes: batches and streams. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import { ClusterClient, type MessageStream } from "../../src/cluster/client/cluster-client.ts";
-import { ApiError } from "../../src/cluster/base/errors.ts";
-import type { Target } from "../../src/cluster/access/target.ts";
+import { ClusterClient, type MessageStream } from "../../src/group/client/cluster-client.ts";
+import { ApiError } from "../../src/group/base/errors.ts";
+import type { Target } from "../../src/group/base/target.ts";
 import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";

@@ -3,8 +3,8 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
-import { groupTarget } from "../../src/cluster/access/target.ts";
-import { groupEnvironment } from "../../src/cluster/client/binding-clients.ts";
+import { groupTarget } from "../../src/group/base/target.ts";
+import { groupEnvironment } from "../../src/group/client/binding-clients.ts";
 import { copyToPlain } from "../../src/replicated/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

@@ -5,7 +5,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { RequestMemory } from "../../src/api/body/request-memory.ts";
 import { createApp } from "../../src/app.ts";
 import { Archive } from "../../src/backup/archive/archive.ts";
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { TokenStore } from "../../src/cluster/system/tokens/token-store.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";

@@ -1,8 +1,8 @@
 /** A new isolate of the Worker, with a client in the same data center. */
 
-import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
-import { groupTarget } from "../../src/cluster/access/target.ts";
+import { groupTarget } from "../../src/group/base/target.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";

@@ -1,10 +1,10 @@
 /** Records the caller of a request and its actions, for its route, its error and the audit log. */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/base/log.ts";
-import { refuseRequestInMaintenance } from "../../cluster/access/maintenance.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { SentWrites } from "../../cluster/client/sent-writes.ts";
+import { authorOf, logAccess } from "../../group/base/log.ts";
+import { refuseRequestInMaintenance } from "../../group/base/maintenance.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { SentWrites } from "../../group/client/sent-writes.ts";
 import { showsEffect } from "../../cluster/base/answers.ts";
 import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { memoryOf } from "../body/request-memory.ts";

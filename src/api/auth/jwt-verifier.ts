@@ -1,8 +1,8 @@
 /** Verifies JSON Web Tokens with the public keys of their issuer. */
 
 import type { JWTPayload, JWTVerifyOptions, JWTVerifyResult } from "jose";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { logAccess } from "../../cluster/base/log.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { logAccess } from "../../group/base/log.ts";
 import { isObject } from "../../support/json/json.ts";
 import { unauthorized } from "./caller.ts";
 import type * as library from "./jose.ts";

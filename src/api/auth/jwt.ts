@@ -7,8 +7,8 @@
 
 import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, noRights } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { logAccess } from "../../cluster/base/log.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { logAccess } from "../../group/base/log.ts";
 import { digestOf } from "../../cluster/access/secret.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
 import { isObject } from "../../support/json/json.ts";

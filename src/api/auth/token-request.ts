@@ -5,7 +5,7 @@
  */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
-import { firstAdminName } from "../../cluster/base/log.ts";
+import { firstAdminName } from "../../group/base/log.ts";
 import type { StoredToken, TokenRecord } from "../../cluster/system/tokens/token-store.ts";
 import { isIdentifier } from "../../support/settings/env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";

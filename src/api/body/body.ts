@@ -8,8 +8,8 @@
  */
 
 import { maxValueBytes } from "../../kv/limits.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { type ChunkReader, chunkReader } from "../../group/routing/transport/chunk-reader.ts";
 import { smallBytes } from "../../support/memory/memory.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";

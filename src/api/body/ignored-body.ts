@@ -6,7 +6,7 @@
  * elections, because their body is stored as a value.
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { readBody } from "./body.ts";
 
 /** Some clients send empty JSON with each request. */

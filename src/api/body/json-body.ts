@@ -1,6 +1,6 @@
 /** Reads a request body as JSON. */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { largeValueAdvice } from "../../support/large-values.ts";
 import { readText } from "./body-text.ts";
 import { maxJsonBytes, parseJsonText } from "./json-fields.ts";

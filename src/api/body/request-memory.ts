@@ -13,9 +13,9 @@
  */
 
 import { type Access, enterAs } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { failureMessages } from "../../cluster/routing/refusals.ts";
-import { chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { failureMessages } from "../../group/routing/refusals.ts";
+import { chunkReader } from "../../group/routing/transport/chunk-reader.ts";
 import {
   type AnswerHolder,
   answerCopies,

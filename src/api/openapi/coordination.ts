@@ -1,6 +1,6 @@
 /** Describes `/leases`, `/locks`, `/elections` and `/limits` for the OpenAPI document. */
 
-import type { ErrorCode } from "../../cluster/base/errors.ts";
+import type { ErrorCode } from "../../group/base/errors.ts";
 import {
   answer,
   type Answers,

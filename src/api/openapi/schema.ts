@@ -1,6 +1,6 @@
 /** Types, helpers and common parameters for the descriptions of resources in OpenAPI. */
 
-import type { ErrorCode } from "../../cluster/base/errors.ts";
+import type { ErrorCode } from "../../group/base/errors.ts";
 
 /** A JSON schema of OpenAPI 3.1. */
 export type Schema = Readonly<Record<string, unknown>>;

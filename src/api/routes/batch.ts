@@ -14,7 +14,7 @@ import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
 import { Batch, type BatchLine } from "../../cluster/store/batch.ts";
 import { nameOfWrite } from "../../cluster/base/idempotency.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
 import { operationsIn, readLine } from "../operations.ts";

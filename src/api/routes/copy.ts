@@ -20,7 +20,7 @@ import { readKey } from "../operations.ts";
 import { decodeCursor, encodeCursor } from "../parameters.ts";
 import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
-import { spell } from "../../cluster/base/advice.ts";
+import { spell } from "../../group/base/advice.ts";
 import { httpAdvice } from "../advice.ts";
 
 export const copyRoutes = [

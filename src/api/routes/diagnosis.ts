@@ -1,11 +1,11 @@
 /** The routes that probe and restart a node. */
 
-import { callerOf } from "../../cluster/routing/transport/caller.ts";
+import { callerOf } from "../../group/routing/transport/caller.ts";
 import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { largeCallBytes, NodeDiagnosis } from "../../cluster/members/diagnosis.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import { readNewestStatus } from "../../cluster/members/node-status.ts";
+import { largeCallBytes, NodeDiagnosis } from "../../group/members/diagnosis.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { readNewestStatus } from "../../group/members/node-status.ts";
 import { tellsCallersApart } from "../../support/platform/observed.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";

@@ -23,19 +23,19 @@ import {
   timeoutMsOf,
 } from "../group-request.ts";
 import { type Access, authorized, hasGroup, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError, groupDeleted, returning } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError, groupDeleted, returning } from "../../group/base/errors.ts";
 import { createGroup, outwaitFormerAccess } from "../../cluster/system/groups/creation.ts";
-import { placeGroup, refuseMoves } from "../../cluster/members/placement.ts";
+import { placeGroup, refuseMoves } from "../../group/members/placement.ts";
 import { closeDeletion, deleteGroup } from "../../cluster/system/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import { refuseOtherCount } from "../../cluster/system/groups/known-groups.ts";
 import { hasWrites } from "../../cluster/system/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { authorOf, logAccess } from "../../cluster/base/log.ts";
-import { withReportMemory, maxReportMs } from "../../cluster/members/all-members.ts";
-import { readMemberStatus, reportGroup } from "../../cluster/members/node-status.ts";
-import { countdown, defaultGroup, groupTarget, type Target } from "../../cluster/access/target.ts";
+import { authorOf, logAccess } from "../../group/base/log.ts";
+import { withReportMemory, maxReportMs } from "../../group/client/all-members.ts";
+import { readMemberStatus, reportGroup } from "../../group/members/node-status.ts";
+import { countdown, defaultGroup, groupTarget, type Target } from "../../group/base/target.ts";
 import { systemTarget } from "../../cluster/store/store-target.ts";
 import type { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/system/tokens/token-store.ts";

@@ -11,7 +11,7 @@ import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import type { QueuePosition } from "../../cluster/coordination/waiter.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";

@@ -12,7 +12,7 @@ import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import type { WaiterLease } from "../../cluster/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import type { Waiter, WaiterId, WaiterName } from "../../cluster/coordination/waiter.ts";
-import { ApiError, inDoubt } from "../../cluster/base/errors.ts";
+import { ApiError, inDoubt } from "../../group/base/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";
 import { writesOf } from "../auth/caller.ts";

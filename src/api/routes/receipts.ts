@@ -18,7 +18,7 @@ import {
   storageOf,
 } from "../../cluster/access/receipt-keys.ts";
 import { type Candidate, ReceiptMatcher, type StoredReceipt } from "../../cluster/access/receipts.ts";
-import type { Position } from "../../cluster/routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import { itemJson, keyJson } from "../../kv/item-json.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/key-text.ts";

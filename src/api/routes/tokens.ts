@@ -7,9 +7,9 @@
  */
 
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/base/log.ts";
+import { authorOf, logAccess } from "../../group/base/log.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../../group/base/target.ts";
 import { callerTarget, systemTargetFor } from "../../cluster/store/store-target.ts";
 import { disconnectToken } from "../../cluster/system/tokens/disconnection.ts";
 import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/access/secret.ts";

@@ -1,8 +1,8 @@
 /** `/txn`, `/compact` and `/sessions`: single commands with a JSON body, and the sessions that keep their idempotency keys. */
 
-import { closedStoreError, isLimitedToOnce } from "../../cluster/access/maintenance.ts";
+import { closedStoreError, isLimitedToOnce } from "../../group/base/maintenance.ts";
 import { sessionOwnerOf } from "../../cluster/access/session-owner.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import type { Found } from "../../cluster/base/answers.ts";
 import { storesResult } from "../../cluster/coordination/running-once.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";

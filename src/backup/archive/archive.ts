@@ -18,7 +18,7 @@
 
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { endedEarly } from "../../api/body/body.ts";
-import { ApiError, ignoring } from "../../cluster/base/errors.ts";
+import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { parseJson } from "../../support/json/json.ts";
 import {
   type Backup,
@@ -34,7 +34,7 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import { bucketFailed, callBucket, deleteUnlocked, listBucket, putText } from "../../cluster/base/bucket.ts";
+import { bucketFailed, callBucket, deleteUnlocked, listBucket, putText } from "../../group/backups/bucket.ts";
 import { bucketAttempts, ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";

@@ -5,8 +5,8 @@
  * part is one compressed object in the bucket.
  */
 
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import type { Target } from "../../group/base/target.ts";
 import type { Archive } from "./archive.ts";
 import type { Backup, Progress } from "./backup.ts";
 import { CompressedExport } from "../export/compressed-export.ts";

@@ -6,12 +6,12 @@
  */
 
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError, returning } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { readLife, reconcile } from "../../cluster/system/groups/reconciliation.ts";
-import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../../group/base/target.ts";
 import { systemGroup } from "../../support/settings/env.ts";
 import { Archive, type Owner } from "./archive.ts";
 

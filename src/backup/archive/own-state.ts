@@ -8,10 +8,10 @@
  */
 
 import { compareBytes } from "../../support/bytes/compare.ts";
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError, ignoring, returning } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError, ignoring, returning } from "../../group/base/errors.ts";
 import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import { RowHash } from "../../support/sql/row-hash.ts";
 import type { Archive } from "./archive.ts";
 import { type Backup, lastOf, type Moment } from "./backup.ts";

@@ -6,15 +6,15 @@
  */
 
 import { groupsNamed } from "../../client/base/partition-name.ts";
-import { isInMaintenance } from "../../cluster/access/maintenance.ts";
-import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { isInMaintenance } from "../../group/base/maintenance.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
-import { ApiError, groupDeleted, hasCode, ignoring } from "../../cluster/base/errors.ts";
+import { ApiError, groupDeleted, hasCode, ignoring } from "../../group/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "./outcomes.ts";
-import { readNewestStatus } from "../../cluster/members/node-status.ts";
+import { readNewestStatus } from "../../group/members/node-status.ts";
 import { type Ask, foundIn } from "../../cluster/base/answers.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import { deploymentTarget, storeTarget } from "../../cluster/store/store-target.ts";
 import { type Env, systemGroup } from "../../support/settings/env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
@@ -29,7 +29,7 @@ import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./de
 import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
-import { type BackupPlan, readBackupPlan } from "../../cluster/base/backup-plan.ts";
+import { type BackupPlan, readBackupPlan } from "../../group/backups/backup-plan.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";

@@ -5,18 +5,18 @@
  * key with a lease is written with the time that it had left.
  */
 
-import type { Position } from "../../cluster/routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import { type Item, noLease, type Revisions } from "../../kv/model.ts";
 import type { LeaseTerms, ListQuery } from "../../kv/query-model.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import { pause } from "../../support/time/time.ts";
 import { type Entry, entryOf, type Lifetime } from "../format/entry.ts";
 import { type ExportHeader, ExportWriter } from "../format/export-writer.ts";

@@ -9,7 +9,7 @@
 import { Fields, isNumeric, parseJsonText } from "../../api/body/json-fields.ts";
 import { decodeBase64 } from "../../support/bytes/base64.ts";
 import { stringEnd } from "../../support/json/repeated-name.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { isObject } from "../../support/json/json.ts";
 import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime, readEntry } from "./entry.ts";
 import type { TextPart } from "./text-parts.ts";

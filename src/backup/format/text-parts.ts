@@ -6,7 +6,7 @@
  */
 
 import { JsonSplitter, type Nesting } from "../../support/json/json-splitter.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 
 /** A line or a value, with its number from 1 on. */
 export interface TextPart {

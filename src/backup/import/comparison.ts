@@ -8,7 +8,7 @@
  */
 
 import { equalBytes } from "../../support/bytes/compare.ts";
-import { ApiError, ignoring } from "../../cluster/base/errors.ts";
+import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { readLeases } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";

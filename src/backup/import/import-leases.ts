@@ -8,11 +8,11 @@
 
 import { sha256 } from "../../support/bytes/digest.ts";
 import { permitReads } from "../../cluster/access/guard.ts";
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError, returning } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../../cluster/base/idempotency.ts";
 import { outcomeIn, StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import { encodeCommand } from "../../kv/command-codec.ts";
 import type { CommandBody, LeaseId } from "../../kv/model.ts";
 import { deleteOperation, oneKey } from "../../kv/operations.ts";

@@ -12,13 +12,13 @@
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { ByteWriter } from "../../support/bytes/records.ts";
-import type { ClusterClient, NodeAnswer } from "../../cluster/client/cluster-client.ts";
+import type { ClusterClient, NodeAnswer } from "../../group/client/cluster-client.ts";
 import { covers } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import type { Position } from "../../cluster/routing/transport/node-call.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../../cluster/base/idempotency.ts";
 import { outcomeIn, StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../../kv/limits.ts";
 import type { CommandResult, Compare, Operation, OperationResult } from "../../kv/model.ts";

@@ -5,8 +5,8 @@
  * temporary error. It gives up only after a minute in which none has succeeded.
  */
 
-import type { NodeAnswer } from "../../cluster/client/cluster-client.ts";
-import { ApiError, notUnderstood } from "../../cluster/base/errors.ts";
+import type { NodeAnswer } from "../../group/client/cluster-client.ts";
+import { ApiError, notUnderstood } from "../../group/base/errors.ts";
 import { Backoff, Deadline } from "../../support/time/time.ts";
 
 /** The attempts end after this long without a success. An election around the world takes half a minute. */

@@ -1,8 +1,8 @@
 /** Sets the marks that keep a group which has started empty closed during its restore, and that open it (`StartGate`). */
 
-import { hasCode } from "../../cluster/base/errors.ts";
+import { hasCode } from "../../group/base/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import type { GroupMarks } from "../../node/protocol/membership.ts";
 import { changeRecords } from "./target-records.ts";
 

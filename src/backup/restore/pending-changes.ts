@@ -7,7 +7,7 @@
  * (`succession.ts`).
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Archive } from "../archive/archive.ts";
 import { withoutLaterDeployments } from "../archive/deployment.ts";

@@ -8,9 +8,9 @@
  */
 
 import { requireWholeDeployment } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import type { Archive } from "../archive/archive.ts";
 import { type Backup, lastOf, type Moment } from "../archive/backup.ts";
 import { isOfOtherDeployment, isOfRival, withoutLaterDeployments } from "../archive/deployment.ts";

@@ -7,7 +7,7 @@
  * restore is refused, and the error spells out a request for each state.
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { digestOf, type StoredRecord } from "../../kv/restore-records.ts";
 import type { Archive } from "../archive/archive.ts";
 import { hasState, type Moment } from "../archive/backup.ts";

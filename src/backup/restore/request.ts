@@ -1,6 +1,6 @@
 /** The parameters of a restore from the bucket. */
 
-import type { Target } from "../../cluster/access/target.ts";
+import type { Target } from "../../group/base/target.ts";
 import type { IdempotencyKey } from "../../cluster/base/idempotency.ts";
 import type { WantedMoment } from "./restore-point.ts";
 import type { RestoreOptions } from "./restore.ts";

@@ -5,7 +5,7 @@
  * falls into a gap, or matches two histories, is refused.
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "../archive/backup.ts";
 

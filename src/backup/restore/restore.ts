@@ -11,8 +11,8 @@
  */
 
 import { equalBytes } from "../../support/bytes/compare.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import type { Position } from "../../cluster/routing/transport/node-call.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import type { Item, LeaseId, TxnOperation } from "../../kv/model.ts";

@@ -14,12 +14,12 @@
  * is written only if the system group has never had it, as in a new deployment.
  */
 
-import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { addToEntries, directoryPrefix, type GroupEntry } from "../../cluster/system/groups/directory.ts";
 import { readLife, reconcile, stageOf } from "../../cluster/system/groups/reconciliation.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
-import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { defaultGroup, type Target } from "../../group/base/target.ts";
 import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../../cluster/system/tokens/token-store.ts";
 import { usersKey } from "../../cluster/system/users/record.ts";
 import { isIdentifier, systemGroup } from "../../support/settings/env.ts";

@@ -6,8 +6,8 @@
  * unless it would lose nothing or the caller accepts the loss.
  */
 
-import { isInMaintenance } from "../../cluster/access/maintenance.ts";
-import { ApiError, returning } from "../../cluster/base/errors.ts";
+import { isInMaintenance } from "../../group/base/maintenance.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { plural } from "../../support/format.ts";
 import { Deadline, pause } from "../../support/time/time.ts";

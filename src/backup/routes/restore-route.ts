@@ -13,7 +13,7 @@ import { idempotencyOf } from "../../api/headers.ts";
 import type { Parameters } from "../../api/parameters.ts";
 import { parseMomentMs } from "../../api/parse.ts";
 import { jsonResponse } from "../../api/respond.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
 import { storeTarget } from "../../cluster/store/store-target.ts";
 import { systemGroup } from "../../support/settings/env.ts";

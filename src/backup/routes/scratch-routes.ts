@@ -5,9 +5,9 @@ import { jsonResponse } from "../../api/respond.ts";
 import { resource } from "../../api/routes/resource.ts";
 import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
-import { callBucket, listBucket } from "../../cluster/base/bucket.ts";
+import { callBucket, listBucket } from "../../group/backups/bucket.ts";
 
 export const scratchRoutes = [resource("/scratch-backups", { DELETE: deleteScratchBackups })];
 

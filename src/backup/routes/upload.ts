@@ -2,7 +2,7 @@
 
 import { declaresDeflate, decodedChunks } from "../../api/body/body-text.ts";
 import { memoryOf } from "../../api/body/request-memory.ts";
-import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
+import { type ChunkReader, chunkReader } from "../../group/routing/transport/chunk-reader.ts";
 
 export class Upload {
   private readonly request: Request;

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { repairWarning } from "../../client/administration/repair-warning.ts";
 import type { Members, RaftAdmin } from "../../client/index.ts";
-import { commandFor } from "../../support/group-name.ts";
+import { commandFor } from "../../group/base/group-name.ts";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { addRecoverCommand } from "./recover.ts";

@@ -7,7 +7,7 @@
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
-import { isBoundName } from "../../support/group-name.ts";
+import { isBoundName } from "../../group/base/group-name.ts";
 import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { GroupOutput } from "../terminal/output.ts";

@@ -10,7 +10,7 @@
 import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../node/protocol/group-id.ts";
-import { commandFor } from "../../support/group-name.ts";
+import { commandFor } from "../../group/base/group-name.ts";
 import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";

@@ -8,7 +8,7 @@ import {
   type Successor,
   successorIn,
 } from "../../client/administration/node-changes.ts";
-import { commandFor } from "../../support/group-name.ts";
+import { commandFor } from "../../group/base/group-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import {

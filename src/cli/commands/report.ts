@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import manifest from "../../../package.json" with { type: "json" };
 import { type DeploymentHealth, type RaftAdmin, RaftError } from "../../client/index.ts";
-import { isBoundName } from "../../support/group-name.ts";
+import { isBoundName } from "../../group/base/group-name.ts";
 import type { Connection } from "../connection.ts";
 import { contextOf } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";

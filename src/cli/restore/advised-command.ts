@@ -1,6 +1,6 @@
 /** Turns a restore that the server advises into a command that can be pasted into a shell. */
 
-import { shellWord } from "../../support/group-name.ts";
+import { shellWord } from "../../group/base/group-name.ts";
 
 /**
  * The parameters that become options without a value. A user who pastes the advised command has already chosen it, so

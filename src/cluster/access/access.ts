@@ -19,12 +19,12 @@ import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/key-text.ts
 import { internalPath } from "../../node/protocol/calls.ts";
 import { callerHeader } from "../../node/protocol/stream.ts";
 import type { Slot, Slots } from "../../support/memory/slots.ts";
-import { ApiError, groupDeleted } from "../base/errors.ts";
-import { logAccess } from "../base/log.ts";
+import { ApiError, groupDeleted } from "../../group/base/errors.ts";
+import { logAccess } from "../../group/base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
 import { isTokenId } from "./secret.ts";
-import { type ErrorMessage, spell, withRemedy } from "../base/advice.ts";
-import type { CallRate } from "./target.ts";
+import { type ErrorMessage, spell, withRemedy } from "../../group/base/advice.ts";
+import type { CallRate } from "../../group/base/target.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
 export const roles = ["reader", "writer", "admin"] as const;

@@ -1,7 +1,7 @@
 /** Counts a request among the open ones while no route does, such as during its authorization. */
 
 import { isolate, requestBytesFor } from "../../support/memory/memory.ts";
-import { ApiError } from "../base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 
 /**
  * Throws `overloaded` if there are too many.

@@ -4,9 +4,9 @@ import { withOrigin } from "../../kv/command-codec.ts";
 import { fitsSessionId } from "../../kv/session-id.ts";
 import { withShare } from "../../support/memory/memory.ts";
 import { Deadline } from "../../support/time/time.ts";
-import { ApiError } from "../base/errors.ts";
-import { failureMessages } from "../routing/refusals.ts";
-import type { NodeAnswer } from "../routing/transport/node-call.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { failureMessages } from "../../group/routing/refusals.ts";
+import type { NodeAnswer } from "../../group/routing/transport/node-call.ts";
 import { encodeLimitedStream } from "./access-codec.ts";
 import {
   type Access,
@@ -19,9 +19,17 @@ import {
 } from "./access.ts";
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./guard.ts";
 import { opensSession, sessionOwnerOf } from "./session-owner.ts";
-import { type Answers, countdown, type Permit, type Reader, type Rights, type Target, type Write } from "./target.ts";
+import {
+  type Answers,
+  countdown,
+  type Permit,
+  type Reader,
+  type Rights,
+  type Target,
+  type Write,
+} from "../../group/base/target.ts";
 
-declare module "./target.ts" {
+declare module "../../group/base/target.ts" {
   // oxlint-disable-next-line typescript/no-empty-object-type -- it gives `target.access` the store's fields
   interface Rights extends Access {}
 }

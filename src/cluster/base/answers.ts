@@ -4,8 +4,8 @@ import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { decodeAnswer } from "../../kv/query-codec.ts";
 import { hasWritten } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
-import { notUnderstood } from "./errors.ts";
-import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
+import { notUnderstood } from "../../group/base/errors.ts";
+import type { NodeAnswer, Position } from "../../group/routing/transport/node-call.ts";
 import { storeRefusal } from "../store/refusals.ts";
 
 export type AnswerKind = QueryAnswer["status"];

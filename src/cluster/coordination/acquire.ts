@@ -8,8 +8,8 @@
 import { newWaiterId } from "../../kv/waiter-id.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { pause } from "../../support/time/time.ts";
-import type { ApiError } from "../base/errors.ts";
-import type { Position } from "../routing/transport/node-call.ts";
+import type { ApiError } from "../../group/base/errors.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { OwnLease } from "./own-lease.ts";
 import { type Entered, type OwnWait, Place, type WaiterLease } from "./place.ts";

@@ -10,7 +10,7 @@ import type { KeySpan } from "../../kv/model.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
 import { oneKey } from "../../kv/operations.ts";
 import { pause } from "../../support/time/time.ts";
-import { ApiError, ignoring } from "../base/errors.ts";
+import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
 import type { WaitQueue } from "./wait-queue.ts";

@@ -11,7 +11,7 @@ import { costOf } from "../../kv/rate-window.ts";
 import { latin1FromBytes } from "../../kv/key-text.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { KnownData } from "../../support/platform/known-data.ts";
-import type { Position } from "../routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 
 export interface SeenWindow {
   readonly uses: readonly LimitUse[];

@@ -5,7 +5,7 @@ import type { Item } from "../../kv/model.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
 import { answerCopies, isolate } from "../../support/memory/memory.ts";
 import { pause } from "../../support/time/time.ts";
-import { ApiError, hasCode } from "../base/errors.ts";
+import { ApiError, hasCode } from "../../group/base/errors.ts";
 import { memoryOfEvents } from "../watch/event-memory.ts";
 import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import type { WaitQueue } from "./wait-queue.ts";

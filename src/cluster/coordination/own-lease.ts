@@ -13,7 +13,7 @@ import { waiterMarginMs } from "../../kv/limits.ts";
 import { isolate } from "../../support/memory/memory.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { authorized } from "../access/access.ts";
-import { hasCode } from "../base/errors.ts";
+import { hasCode } from "../../group/base/errors.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import type { Waiter } from "./waiter.ts";
 

@@ -15,7 +15,7 @@ import { keyHas, oneKey, putOperation, rangeOperation } from "../../kv/operation
 import { decodeResult } from "../../kv/result-codec.ts";
 import type { Slot } from "../../support/memory/slots.ts";
 import { pause } from "../../support/time/time.ts";
-import { ApiError, hasCode, notUnderstood } from "../base/errors.ts";
+import { ApiError, hasCode, notUnderstood } from "../../group/base/errors.ts";
 import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
 import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome } from "../store/store.ts";
 import { enterWatch } from "../watch/store-watch.ts";

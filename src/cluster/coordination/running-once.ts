@@ -9,7 +9,7 @@
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { type LeaseId, noLease, type TxnOperation } from "../../kv/model.ts";
 import { privateKindOf } from "../../kv/private-keys.ts";
-import { ignoring } from "../base/errors.ts";
+import { ignoring } from "../../group/base/errors.ts";
 import type { StoreClient } from "../store/store.ts";
 
 const isOfOnce = (key: Uint8Array): boolean => privateKindOf({ key }) === "result";

@@ -2,7 +2,7 @@
 
 import type { Item, LeaseId } from "../../kv/model.ts";
 import type { Found } from "../base/answers.ts";
-import type { Position } from "../routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {

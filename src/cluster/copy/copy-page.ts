@@ -12,7 +12,7 @@ import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { splitByCount } from "../../support/split.ts";
 import { Deadline } from "../../support/time/time.ts";
-import { ApiError, ignoring, returning } from "../base/errors.ts";
+import { ApiError, ignoring, returning } from "../../group/base/errors.ts";
 import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../base/idempotency.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";

@@ -9,13 +9,13 @@ import { equalBytes } from "../../support/bytes/compare.ts";
 import { companionPrefix, companionRoots, isCompanionPrefix } from "../../kv/companions.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { Deadline } from "../../support/time/time.ts";
-import { ApiError, returning } from "../base/errors.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import type { IdempotencyKey } from "../base/idempotency.ts";
 import { StoreClient, type StoreOutcome } from "../store/store.ts";
 import { copyPage, type Tally, tallyOf } from "./copy-page.ts";
 import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
 import { refuseEarlierRights } from "./revert.ts";
-import type { ErrorMessage } from "../base/advice.ts";
+import type { ErrorMessage } from "../../group/base/advice.ts";
 
 /** The outcome of one page. Its counts do not include companions. */
 type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: ErrorMessage };

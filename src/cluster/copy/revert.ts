@@ -14,7 +14,7 @@ import { conditional, oneKey, putOperation, rangeOperation, single } from "../..
 import { decodeResult } from "../../kv/result-codec.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { refuseFillingWrite } from "./source-history.ts";
-import { ApiError, inDoubt, returning } from "../base/errors.ts";
+import { ApiError, inDoubt, returning } from "../../group/base/errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "../base/idempotency.ts";
 import { readKept } from "../store/kept-value.ts";
 import { leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";

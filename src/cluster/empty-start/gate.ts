@@ -9,7 +9,7 @@
  * it at its end (`backup/restore/closure.ts`). Its calls pass while that mark is set.
  */
 
-import { defaultGroup } from "../access/target.ts";
+import { defaultGroup } from "../../group/base/target.ts";
 import { placementError } from "../../support/settings/env.ts";
 import type { NodeStatus, Refusal } from "../../node/protocol/calls.ts";
 import type { GroupMarks } from "../../node/protocol/membership.ts";

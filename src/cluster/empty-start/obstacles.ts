@@ -10,9 +10,9 @@
  */
 
 import { parsePartition, partitionMark } from "../../client/base/partition-name.ts";
-import { defaultGroup } from "../access/target.ts";
+import { defaultGroup } from "../../group/base/target.ts";
 import { deploymentTarget } from "../store/store-target.ts";
-import { ClusterClient } from "../client/cluster-client.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
 import { directoryKey } from "../system/groups/known-groups.ts";
 import { GroupDirectory } from "../system/groups/directory.ts";
 import { readAccessSettings } from "../access/access-settings.ts";
@@ -22,7 +22,7 @@ import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { internalPath, type NodeStatus, type Refusal } from "../../node/protocol/calls.ts";
 import { readStatus } from "../../node/protocol/read-status.ts";
 import { awaitUpTo } from "../../support/time/time.ts";
-import { listBucket } from "../base/bucket.ts";
+import { listBucket } from "../../group/backups/bucket.ts";
 
 export interface Surroundings {
   readonly env: Env;

@@ -9,10 +9,10 @@ import { type Env, hasStore } from "../../support/settings/env.ts";
 import { readTiming } from "../../support/settings/timing.ts";
 import { maxSurveyBytes, type Share, withShare } from "../../support/memory/memory.ts";
 import { Backoff, pause, withTimeout } from "../../support/time/time.ts";
-import { logAccess } from "../base/log.ts";
-import { ClusterClient } from "../client/cluster-client.ts";
+import { logAccess } from "../../group/base/log.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
-import { askMonitor } from "../base/monitor.ts";
+import { askMonitor } from "../../group/base/monitor.ts";
 import { type Survey, surveyGroups } from "./survey.ts";
 import { replicatedBindings } from "./bindings.ts";
 

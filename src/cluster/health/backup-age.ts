@@ -6,10 +6,10 @@ import type { Env } from "../../support/settings/env.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { epochOf } from "../../node/protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
-import { readBackupPlan } from "../base/backup-plan.ts";
+import { readBackupPlan } from "../../group/backups/backup-plan.ts";
 import { isPlanned } from "../store/planned-groups.ts";
-import { ApiError } from "../base/errors.ts";
-import type { GroupReport } from "../members/node-status.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { GroupReport } from "../../group/members/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
 
 export interface BackupState {

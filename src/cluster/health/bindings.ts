@@ -10,8 +10,8 @@ import { type Env, hasStore, inJurisdiction, readClasses, readMembers } from "..
 import { type GroupKind, objectName } from "../../node/protocol/calls.ts";
 import { monitorObject } from "../../node/protocol/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
-import { askMonitor } from "../base/monitor.ts";
-import { maxStatusMs } from "../members/node-status.ts";
+import { askMonitor } from "../../group/base/monitor.ts";
+import { maxStatusMs } from "../../group/members/node-status.ts";
 import { boundClasses, classBindings, hasObjects } from "../objects/classes.ts";
 
 export interface ReplicatedBinding {

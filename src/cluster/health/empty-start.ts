@@ -1,10 +1,10 @@
 /** Finds out whether a group refuses calls because it has started empty. */
 
 import { encodeQuery } from "../../kv/query-codec.ts";
-import { type Target, within } from "../access/target.ts";
-import { ApiError, returning } from "../base/errors.ts";
-import type { ClusterClient } from "../client/cluster-client.ts";
-import type { GroupReport } from "../members/node-status.ts";
+import { type Target, within } from "../../group/base/target.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import type { GroupReport } from "../../group/members/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
 
 /** Long enough for the first election of a group, which its refusal needs. */

@@ -17,9 +17,9 @@ import {
 } from "../../node/protocol/registry.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
-import { groupTarget } from "../access/target.ts";
-import { askMonitor, callMonitor } from "../base/monitor.ts";
-import { ClusterClient } from "../client/cluster-client.ts";
+import { groupTarget } from "../../group/base/target.ts";
+import { askMonitor, callMonitor } from "../../group/base/monitor.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
 import { type ReplicatedBinding, replicatedBindings } from "./bindings.ts";
 import {
   type Finding,

@@ -1,10 +1,10 @@
 /** The parts that the surveys of the store's directory and of the registries share. */
 
 import { Deadline, pause } from "../../support/time/time.ts";
-import type { Target } from "../access/target.ts";
-import { ignoring } from "../base/errors.ts";
-import type { ClusterClient } from "../client/cluster-client.ts";
-import { type GroupReport, reportGroup } from "../members/node-status.ts";
+import type { Target } from "../../group/base/target.ts";
+import { ignoring } from "../../group/base/errors.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { type GroupReport, reportGroup } from "../../group/members/node-status.ts";
 import type { BackupState } from "./backup-age.ts";
 import type { Cost } from "./cost.ts";
 import type { Health } from "./findings.ts";

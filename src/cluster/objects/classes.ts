@@ -7,10 +7,10 @@
  */
 
 import { type Env, isNamespace, localObjectBinding } from "../../support/settings/env.ts";
-import { plansClass } from "../base/backup-plan.ts";
-import { listBucket, putText } from "../base/bucket.ts";
+import { plansClass } from "../../group/backups/backup-plan.ts";
+import { listBucket, putText } from "../../group/backups/bucket.ts";
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
-import { Registry } from "./registry.ts";
+import { Registry } from "../../group/backups/registry.ts";
 import { objectsFolder } from "../../node/registry/entries.ts";
 
 export interface ObjectClass {

@@ -7,7 +7,7 @@
  */
 
 import { type ObjectClass, relativesOf, timeOfFirstBackup } from "./classes.ts";
-import type { Registry } from "./registry.ts";
+import type { Registry } from "../../group/backups/registry.ts";
 import type { ObjectEntry } from "../../node/registry/entries.ts";
 
 export interface EarlierObject {

@@ -7,8 +7,8 @@
 
 import type { RangeOperation } from "../../kv/model.ts";
 import { Deadline } from "../../support/time/time.ts";
-import { ApiError } from "../base/errors.ts";
-import { failureMessages } from "../routing/refusals.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { failureMessages } from "../../group/routing/refusals.ts";
 import type { Found } from "../base/answers.ts";
 import type { StoreClient } from "./store.ts";
 

@@ -4,7 +4,7 @@ import type { LeaseId } from "../../kv/model.ts";
 import type { LeaseTerms } from "../../kv/query-model.ts";
 import { mapInLanes } from "../../support/memory/lanes.ts";
 import { type Ask, foundIn } from "../base/answers.ts";
-import { hasCode } from "../base/errors.ts";
+import { hasCode } from "../../group/base/errors.ts";
 
 /** How many leases are read at the same time. */
 const together = 64;

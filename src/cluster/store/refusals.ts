@@ -11,8 +11,8 @@ import {
   maxTxnDepth,
 } from "../../kv/limits.ts";
 import type { StoreRefusal } from "../../kv/model.ts";
-import { ApiError, type ErrorDetails } from "../base/errors.ts";
-import type { ErrorMessage } from "../base/advice.ts";
+import { ApiError, type ErrorDetails } from "../../group/base/errors.ts";
+import type { ErrorMessage } from "../../group/base/advice.ts";
 
 /** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */
 const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expired", "result_forgotten"]);

@@ -27,13 +27,13 @@ import {
   membersOf,
   readOnce,
   type Target,
-} from "../access/target.ts";
-import { ApiError } from "../base/errors.ts";
-import type { SentWrites } from "../client/sent-writes.ts";
-import type { KeepAlive } from "../routing/transport/node-call.ts";
+} from "../../group/base/target.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { SentWrites } from "../../group/client/sent-writes.ts";
+import type { KeepAlive } from "../../group/routing/transport/node-call.ts";
 import { knownGroupsOf } from "../system/groups/known-groups.ts";
 
-declare module "../access/target.ts" {
+declare module "../../group/base/target.ts" {
   interface Target {
     /** Whether the directory must have the group. Missing: the first call creates it. @internal */
     readonly mustExist?: boolean;

@@ -7,9 +7,9 @@
 
 import { mayRememberData } from "../../support/platform/known-data.ts";
 import { isolate } from "../../support/memory/memory.ts";
-import type { ClusterClient } from "../client/cluster-client.ts";
-import { SharedLookups } from "../routing/shared-lookups.ts";
-import type { Target } from "../access/target.ts";
+import type { ClusterClient } from "../../group/client/cluster-client.ts";
+import { SharedLookups } from "../../group/routing/shared-lookups.ts";
+import type { Target } from "../../group/base/target.ts";
 import { systemTarget } from "../store/store-target.ts";
 import { asOpenRequest } from "../access/open-request.ts";
 

@@ -1,6 +1,6 @@
 /** A watch that goes on after its node has canceled it as slow. */
 
-import type { Position } from "../routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import type { StoreWatch, WatchOptions } from "./store-watch.ts";
 import { parsePoint, type SeenMessage, type WatchPoint } from "./watch-cursor.ts";
 

@@ -14,7 +14,7 @@ import type { WatchEvent } from "../../kv/watch-model.ts";
 import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { RangeTree } from "../../kv/watch/range-tree.ts";
 import { isolate } from "../../support/memory/memory.ts";
-import type { Position } from "../routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import type { PatientWatch } from "./patient-watch.ts";
 import { memoryOfEvents } from "./event-memory.ts";
 import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";

@@ -5,9 +5,9 @@
  * nodes of a local cluster have addresses of their own for these steps.
  */
 
-import type { Target } from "../../cluster/access/target.ts";
-import { ClusterClient } from "../../cluster/client/cluster-client.ts";
-import { askStatus } from "../../cluster/members/node-status.ts";
+import type { Target } from "../../group/base/target.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
+import { askStatus } from "../../group/members/node-status.ts";
 import { nodesOf } from "../../support/settings/env.ts";
 import type { Node } from "../../node/node.ts";
 import { type NodeStatus, objectName } from "../../node/protocol/calls.ts";

@@ -11,7 +11,7 @@
 import { createApp } from "../../app.ts";
 import { Raft } from "../../binding/entrypoint.ts";
 import { KvNamespace } from "../../binding/kv-namespace.ts";
-import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../group/client/cluster-client.ts";
 import type { Env } from "../../support/settings/env.ts";
 import type { Handlers } from "../emulation.ts";
 import { bucketOnNetwork } from "./bucket.ts";

@@ -5,7 +5,7 @@
 
 import { apiToken } from "../../api/auth/auth.ts";
 import type { Access } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import { matchesSecret, readToken } from "../../cluster/access/secret.ts";
 import { drawSalt } from "../../cluster/system/users/password.ts";

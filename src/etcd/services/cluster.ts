@@ -1,12 +1,12 @@
 /** etcd's Cluster service: a group's members with the ids and addresses that etcd's clients use. */
 
-import type { GroupStatus } from "../../cluster/routing/transport/node-call.ts";
+import type { GroupStatus } from "../../group/routing/transport/node-call.ts";
 import { readStatus } from "../../node/protocol/read-status.ts";
 import { isIdentifier } from "../../support/settings/env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../node/protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../node/protocol/membership.ts";
-import { notUnderstood } from "../../cluster/base/errors.ts";
-import { readNewestStatus } from "../../cluster/members/node-status.ts";
+import { notUnderstood } from "../../group/base/errors.ts";
+import { readNewestStatus } from "../../group/members/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,

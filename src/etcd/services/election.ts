@@ -6,7 +6,7 @@ import { rangeOperation } from "../../kv/operations.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import { WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import type { Waiter, QueueRank } from "../../cluster/coordination/waiter.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {
   campaignRequest,

@@ -4,7 +4,7 @@ import { type Found, foundIn } from "../../cluster/base/answers.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { Operation, RangeOperation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
-import { ApiError, hasCode } from "../../cluster/base/errors.ts";
+import { ApiError, hasCode } from "../../group/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {
   ResponseHeader,

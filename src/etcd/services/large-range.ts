@@ -11,7 +11,7 @@ import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";
 import { decodeParts, encodeParts } from "../../support/bytes/parts.ts";
 import type { Found } from "../../cluster/base/answers.ts";
 import { outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
-import { notUnderstood } from "../../cluster/base/errors.ts";
+import { notUnderstood } from "../../group/base/errors.ts";
 import { maxKeyBytes, maxPageItems, maxPageValueBytes, maxResponseBytes } from "../../kv/limits.ts";
 import type { Item, RangeOperation } from "../../kv/model.ts";
 import type { ListQuery } from "../../kv/query-model.ts";

@@ -3,7 +3,7 @@
 import { maxKeyBytes } from "../../kv/limits.ts";
 import { acquire, type Acquired } from "../../cluster/coordination/acquire.ts";
 import { WaitQueue } from "../../cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type { lockRequest, lockResponse, unlockRequest, ResponseHeader } from "../messages.ts";
 import { toLease } from "../operations.ts";

@@ -8,8 +8,8 @@
 import { type Found, foundIn } from "../../cluster/base/answers.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import type { NodeQuery } from "../../cluster/client/cluster-client.ts";
-import { reportGroup } from "../../cluster/members/node-status.ts";
+import type { NodeQuery } from "../../group/client/cluster-client.ts";
+import { reportGroup } from "../../group/members/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import {
   type alarmRequest,
@@ -27,7 +27,7 @@ import { StatusError, unimplemented } from "../status.ts";
 import { findMember, newestStatus } from "./cluster.ts";
 import type { Item } from "../../kv/model.ts";
 import { allKeys, rangeOperation } from "../../kv/operations.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { outOfMemory } from "../../api/body/request-memory.ts";
 import { maxResponseBytes } from "../../kv/limits.ts";
 import { type Share, withShare } from "../../support/memory/memory.ts";

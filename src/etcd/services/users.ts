@@ -7,7 +7,7 @@
  */
 
 import { requireRole } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/base/log.ts";
+import { authorOf, logAccess } from "../../group/base/log.ts";
 import { systemTargetFor } from "../../cluster/store/store-target.ts";
 import { hashPassword } from "../../cluster/system/users/password.ts";
 import {

@@ -9,11 +9,11 @@
  * later events until all have reached it.
  */
 
-import type { Position } from "../../cluster/routing/transport/node-call.ts";
+import type { Position } from "../../group/routing/transport/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { WatchEvent } from "../../kv/watch-model.ts";
 import { compareBytes } from "../../support/bytes/compare.ts";
-import { ApiError, returning } from "../../cluster/base/errors.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import type { WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { type PooledWatch, WatchPool } from "../../cluster/watch/watch-pool.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";

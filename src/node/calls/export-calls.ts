@@ -2,7 +2,7 @@
  * Serves the pages of a snapshot to a Worker instead of a peer, and replaces the state by pages that a Worker sends.
  *
  * This is the node's side of `$admin.exportStream` and `$admin.restore` for a user's own state machine
- * (`src/machines`). An export opens a cut, which the Worker reads page by page. A restore first stages the pages. When
+ * (`src/group/state-machines`). An export opens a cut, which the Worker reads page by page. A restore first stages the pages. When
  * this node is the only member of its group, the step `install` makes them its state.
  *
  * Both reuse the transfer of snapshots between nodes, and the state machine gets no command for either. So any state

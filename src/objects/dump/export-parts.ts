@@ -1,6 +1,6 @@
 /** Reads the definitions and rows of an export, whether of an object or of a state machine. */
 
-import { exportFormats, ExportInput } from "../../cluster/streams/export-frames.ts";
+import { exportFormats, ExportInput } from "../../group/backups/export-frames.ts";
 import { readExportPages } from "../../replicated/transfer/export-pages.ts";
 import { type Definition, isVirtual, optionOf, rebuilding, settingSequence } from "../../support/sql/definitions.ts";
 import { decodePage, definitionsIn, definitionsTable } from "../../support/sql/page-codec.ts";

@@ -6,8 +6,8 @@
  * a group that is asleep, has stopped, is in dispute, or can't start.
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
-import { exportGroup } from "../../machines/export.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import { exportGroup } from "../../group/state-machines/export.ts";
 import { exportStream } from "../../replicated/transfer/export-stream.ts";
 import { isLocalName } from "../../support/sql/own-names.ts";
 import { decodePage } from "../../support/sql/page-codec.ts";

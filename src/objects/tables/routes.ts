@@ -7,7 +7,7 @@ import { parseCount } from "../../api/parse.ts";
 import { jsonResponse } from "../../api/respond.ts";
 import { plainResource, streamResource } from "../../api/routes/resource.ts";
 import { decodeHex } from "../../support/bytes/hex.ts";
-import { ApiError, withPeriod } from "../../cluster/base/errors.ts";
+import { ApiError, withPeriod } from "../../group/base/errors.ts";
 import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";
 import { thrownText } from "../../replicated/base/thrown-text.ts";
 import { valuesTable } from "../../replicated/tables/stored-values.ts";

@@ -6,11 +6,11 @@
  * of a majority, as those were before the read.
  */
 
-import { within } from "../../cluster/access/target.ts";
-import { ApiError, groupDeleted, returning, withPeriod } from "../../cluster/base/errors.ts";
-import { noAnswer } from "../../cluster/members/all-members.ts";
-import { askUntil, type GroupReport, idsOf, maxStatusMs, reportGroup } from "../../cluster/members/node-status.ts";
-import type { CallResult } from "../../cluster/routing/transport/node-call.ts";
+import { within } from "../../group/base/target.ts";
+import { ApiError, groupDeleted, returning, withPeriod } from "../../group/base/errors.ts";
+import { noAnswer } from "../../group/client/all-members.ts";
+import { askUntil, type GroupReport, idsOf, maxStatusMs, reportGroup } from "../../group/members/node-status.ts";
+import type { CallResult } from "../../group/routing/transport/node-call.ts";
 import type { NodeStatus } from "../../node/protocol/calls.ts";
 import {
   decodeTablesAnswer,

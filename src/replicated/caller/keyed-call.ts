@@ -1,8 +1,8 @@
 /** Sends a call of a method under its caller's key, and turns the refusals of that key into errors. */
 
-import { ApiError } from "../../cluster/base/errors.ts";
-import type { Target } from "../../cluster/access/target.ts";
-import { reusedKey, tagsOf } from "../../cluster/client/call-keys.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { Target } from "../../group/base/target.ts";
+import { reusedKey, tagsOf } from "../../group/client/call-keys.ts";
 import { contentsOf, replaceParts, shallowCopy } from "../base/containers.ts";
 import { write } from "../calls/object-calls.ts";
 import {

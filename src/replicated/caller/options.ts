@@ -1,6 +1,6 @@
 /** The options of a stub, and their check. */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 
 export interface ReplicaOptions {
   /**

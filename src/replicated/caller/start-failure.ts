@@ -6,8 +6,8 @@
  * directly. If all of them fail twice with the same error, the call fails with that error at once.
  */
 
-import { Waiters } from "../../cluster/routing/waiters.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import { Waiters } from "../../group/routing/waiters.ts";
+import type { Target } from "../../group/base/target.ts";
 import { announceClass } from "../../node/transport/monitor-calls.ts";
 import { objectName } from "../../node/protocol/calls.ts";
 import { monitorObject } from "../../node/protocol/monitor.ts";
@@ -15,7 +15,7 @@ import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/platform/class-requirements.ts";
 import { workerEnv } from "../../support/platform/worker-runtime.ts";
 import { probe } from "../calls/fan-out.ts";
-import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
+import { clientOf, namespaceOf } from "../../group/client/binding-clients.ts";
 
 interface Check {
   reason: string | null;

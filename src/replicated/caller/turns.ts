@@ -6,11 +6,11 @@
  * has had no effect, and is sent alone.
  */
 
-import type { Target } from "../../cluster/access/target.ts";
-import { ApiError, returning } from "../../cluster/base/errors.ts";
+import type { Target } from "../../group/base/target.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
 import { needsName } from "../calls/ids.ts";
 import { withNewId } from "../calls/object-calls.ts";
-import { clientOf } from "../../cluster/client/binding-clients.ts";
+import { clientOf } from "../../group/client/binding-clients.ts";
 import {
   type Call,
   type CallResult,

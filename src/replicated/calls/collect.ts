@@ -8,8 +8,8 @@
  */
 
 import { concatenate } from "../../support/bytes/records.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { Target } from "../../group/base/target.ts";
 import { internalOrigin, objectName } from "../../node/protocol/calls.ts";
 import { type BodySource, sourceOf } from "../codec/body.ts";
 import { type CallResult, decodeResult, nameOfCall } from "../codec/call-codec.ts";

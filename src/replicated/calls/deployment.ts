@@ -6,8 +6,8 @@
  * `RAFT_NODE` is that binding.
  */
 
-import { groupTarget, type Target } from "../../cluster/access/target.ts";
-import { groupEnvironment } from "../../cluster/client/binding-clients.ts";
+import { groupTarget, type Target } from "../../group/base/target.ts";
+import { groupEnvironment } from "../../group/client/binding-clients.ts";
 import { type Env, isNamespace } from "../../support/settings/env.ts";
 import { hasId } from "../../node/base/own-binding.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";

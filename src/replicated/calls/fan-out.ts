@@ -12,12 +12,12 @@
  * fail if six of its nodes hang.
  */
 
-import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/retry-policy.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "../../group/routing/retry-policy.ts";
+import type { Target } from "../../group/base/target.ts";
 import { internalOrigin } from "../../node/protocol/calls.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { pause, withTimeout } from "../../support/time/time.ts";
-import { realBindings } from "../../cluster/client/binding-clients.ts";
+import { realBindings } from "../../group/client/binding-clients.ts";
 
 /**
  * If the called objects have at most this many nodes in total, such as six objects of three nodes, no probe is sent.

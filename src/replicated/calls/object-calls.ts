@@ -1,8 +1,8 @@
 /** Sends commands and queries to the groups of replicated objects. */
 
-import { drawCallId } from "../../cluster/client/call-keys.ts";
-import { ApiError } from "../../cluster/base/errors.ts";
-import type { Target } from "../../cluster/access/target.ts";
+import { drawCallId } from "../../group/client/call-keys.ts";
+import { ApiError } from "../../group/base/errors.ts";
+import type { Target } from "../../group/base/target.ts";
 import {
   type Call,
   callIdBytes,
@@ -18,7 +18,7 @@ import {
 } from "../codec/call-codec.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { type BackupStatus, backupStatusMethod } from "../base/replicated-class.ts";
-import { clientOf, namespaceOf } from "../../cluster/client/binding-clients.ts";
+import { clientOf, namespaceOf } from "../../group/client/binding-clients.ts";
 import { nameMethod, needsName } from "./ids.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 

@@ -6,7 +6,7 @@
  * than before. So the leader passes arguments, results and errors through these functions before it encodes them.
  */
 
-import { isClosedObjectError } from "../../cluster/access/maintenance.ts";
+import { isClosedObjectError } from "../../group/base/maintenance.ts";
 import { copiesErrorFields } from "../../support/platform/observed.ts";
 import { isEnumerable, replaceParts, shallowCopy } from "../base/containers.ts";
 import { thrownText } from "../base/thrown-text.ts";

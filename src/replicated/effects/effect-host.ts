@@ -5,7 +5,7 @@
  * of connections, and proposes their results as a command.
  */
 
-import { groupTarget } from "../../cluster/access/target.ts";
+import { groupTarget } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { Backoff } from "../../support/time/time.ts";

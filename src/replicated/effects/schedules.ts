@@ -10,7 +10,7 @@
  * see.
  */
 
-import { reopeningPauseMs } from "../../cluster/access/maintenance.ts";
+import { reopeningPauseMs } from "../../group/base/maintenance.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
 import type { FailingSchedule } from "../../node/contract/internal.ts";
 import type { Sql } from "../../support/sql/sql.ts";

@@ -5,7 +5,7 @@
  * deploy, so the leader checks each command and query too.
  */
 
-import { closedObjectError } from "../../cluster/access/maintenance.ts";
+import { closedObjectError } from "../../group/base/maintenance.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { indexMethod } from "../calls/id-index.ts";
 import { nameMethod } from "../calls/ids.ts";

@@ -7,11 +7,11 @@
 
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
-import { keyKeptMs, type KeyTags, tagBytes } from "../../cluster/client/call-keys.ts";
+import { keyKeptMs, type KeyTags, tagBytes } from "../../group/client/call-keys.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { latestCopy } from "../base/marks.ts";
 import { encodeKeyRefusal, hasReturned, nameOfCall } from "../codec/call-codec.ts";
-import type { KeptResults } from "../../machines/kept-results.ts";
+import type { KeptResults } from "../../group/state-machines/kept-results.ts";
 
 interface Host {
   readonly results: KeptResults;

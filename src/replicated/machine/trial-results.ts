@@ -6,7 +6,13 @@
  */
 
 import { changeOf, type Recorder } from "../tables/recorder.ts";
-import { deletedAtOnce, deletingUpTo, type KeptResults, type Place, rowBytes } from "../../machines/kept-results.ts";
+import {
+  deletedAtOnce,
+  deletingUpTo,
+  type KeptResults,
+  type Place,
+  rowBytes,
+} from "../../group/state-machines/kept-results.ts";
 import type { CommandRecord } from "./log-record.ts";
 
 export class TrialResults {

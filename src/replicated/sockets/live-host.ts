@@ -6,13 +6,13 @@
  * the tables.
  */
 
-import { groupTarget, type Target } from "../../cluster/access/target.ts";
+import { groupTarget, type Target } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import { ClientCalls } from "./client-messages.ts";
-import { clientOf } from "../../cluster/client/binding-clients.ts";
+import { clientOf } from "../../group/client/binding-clients.ts";
 import { encodeAttendance } from "./presence.ts";
 import type { Clients } from "../base/replicated-class.ts";
 

@@ -6,7 +6,7 @@
  * it restores such an export without its effects, as it does its own.
  */
 
-import { ApiError } from "../../cluster/base/errors.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { decodePage, encodePage } from "../../support/sql/page-codec.ts";
 import { copiedEffectId } from "../effects/effect-copies.ts";
 import { effectsIn } from "./table-import.ts";

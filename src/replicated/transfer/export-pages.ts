@@ -3,7 +3,7 @@
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { encodeHex } from "../../support/bytes/hex.ts";
-import { digestBytes, exportFormats, ExportInput, maxPieceBytes } from "../../cluster/streams/export-frames.ts";
+import { digestBytes, exportFormats, ExportInput, maxPieceBytes } from "../../group/backups/export-frames.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { decodeValue } from "../codec/values.ts";
 

@@ -4,7 +4,7 @@ import { Backoff } from "../../support/time/time.ts";
 import { decodeExport } from "./export-format.ts";
 import type { ExportHeader } from "./export-pages.ts";
 import type { Page } from "./table-pages.ts";
-import { type ExportSource, openSource, WrongSource } from "../../cluster/streams/export-source.ts";
+import { type ExportSource, openSource, WrongSource } from "../../group/backups/export-source.ts";
 
 /** How often in a row a stream may break without a new page. */
 const maxBreaks = 5;

@@ -7,7 +7,7 @@
  * mark in its lists, and `deleteAll` keeps it.
  */
 
-import { logAccess } from "../../cluster/base/log.ts";
+import { logAccess } from "../../group/base/log.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
 import { quoted } from "../../support/sql/table-shape.ts";
 import { openIterator } from "../tables/open-iterator.ts";

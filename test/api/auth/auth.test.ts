@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type ErrorBody, failure, TestClient } from "../client.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 
 const paths = ["/v1/kv/a", "/v1/kv", "/v1/cluster", "/metrics", "/readyz", "/v1/groups/g/kv/a", "/v1/kv/%", "/nothing"];
 

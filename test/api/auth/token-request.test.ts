@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { readRights, warningOf } from "../../../src/api/auth/token-request.ts";
-import { authorOf } from "../../../src/cluster/base/log.ts";
+import { authorOf } from "../../../src/group/base/log.ts";
 
 test("a token named API_TOKEN gets a warning, and another author in the log", () => {
   expect(warningOf(readRights({ name: "API_TOKEN", role: "admin" })).warning).toContain("API_TOKEN");

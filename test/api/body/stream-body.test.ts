@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { StreamBody } from "../../../src/api/body/stream-body.ts";
-import { chunkReader } from "../../../src/cluster/routing/transport/chunk-reader.ts";
+import { chunkReader } from "../../../src/group/routing/transport/chunk-reader.ts";
 import { patience } from "../../support/patience.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { StoreApp } from "../store-client.ts";

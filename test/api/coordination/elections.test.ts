@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
-import { type Fault, on } from "../../cluster/faults.ts";
+import { type Fault, on } from "../../group/faults.ts";
 import { StoreApp } from "../store-client.ts";
 import { patience } from "../../support/patience.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
-import { faults, on } from "../../cluster/faults.ts";
+import { faults, on } from "../../group/faults.ts";
 import { patience } from "../../support/patience.ts";
 import { StoreApp } from "../store-client.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { pause } from "../../../src/support/time/time.ts";
-import { elapse, useVirtualTime } from "../../cluster/virtual-time.ts";
+import { elapse, useVirtualTime } from "../../group/virtual-time.ts";
 import { StoreApp } from "../store-client.ts";
 
 useVirtualTime();

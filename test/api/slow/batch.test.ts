@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { failure, TestClient } from "../client.ts";
-import { type Fault, faults, on } from "../../cluster/faults.ts";
+import { type Fault, faults, on } from "../../group/faults.ts";
 import { maxBatchOperations } from "../../../src/api/routes/batch.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 

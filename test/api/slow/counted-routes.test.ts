@@ -4,8 +4,8 @@ import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { describeOperations } from "../../../src/api/openapi/document.ts";
 import { systemGroup } from "../../../src/support/settings/env.ts";
-import { faults } from "../../cluster/faults.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { faults } from "../../group/faults.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 const stalled = () => ({ body: new ReadableStream(), headers: { "content-length": "10" }, duplex: "half" });

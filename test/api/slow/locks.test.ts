@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { nameOf } from "../../../src/api/routes/queues.ts";
 import { drawLeaseId } from "../../../src/cluster/store/lease-id.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
-import { faults, on } from "../../cluster/faults.ts";
+import { faults, on } from "../../group/faults.ts";
 import { StoreApp } from "../store-client.ts";
 import { patience } from "../../support/patience.ts";
 

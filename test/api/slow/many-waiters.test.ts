@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
-import { faults, on } from "../../cluster/faults.ts";
+import { faults, on } from "../../group/faults.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { StoreApp } from "../store-client.ts";
 import { patience } from "../../support/patience.ts";

@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import type { ServerSentEvent } from "../../support/event-reader.ts";
 import { StoreApp } from "../store-client.ts";
-import { faults } from "../../cluster/faults.ts";
+import { faults } from "../../group/faults.ts";
 import { patience } from "../../support/patience.ts";
 
 const summary = ({ event, id, data }: ServerSentEvent): string =>

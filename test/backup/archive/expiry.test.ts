@@ -1,7 +1,7 @@
 /** Tests the expiry of a backup that a restore is using. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

@@ -4,7 +4,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { CompressedExport } from "../../../src/backup/export/compressed-export.ts";
 import { maxPageItems } from "../../../src/kv/limits.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { type Commit, loadRelease, previousRelease } from "../../released/nodes.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket, fakeBucket } from "../fake-bucket.ts";

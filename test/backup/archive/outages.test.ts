@@ -2,7 +2,7 @@
 
 import { afterEach, assert, beforeEach, describe, expect, test, vi } from "vitest";
 import { CompressedExport } from "../../../src/backup/export/compressed-export.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

@@ -4,8 +4,8 @@ import { foundIn } from "../../../src/cluster/base/answers.ts";
 import { afterEach, assert, beforeEach, expect, test, vi } from "vitest";
 import { askLeader } from "../../../src/backup/archive/present.ts";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

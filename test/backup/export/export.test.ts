@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { compress } from "../../../src/api/body/decompress.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { failure } from "../../api/client.ts";
-import { faults } from "../../cluster/faults.ts";
+import { faults } from "../../group/faults.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { BackupClient, linesOf } from "../backup-client.ts";
 import { patience } from "../../support/patience.ts";

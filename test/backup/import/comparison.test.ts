@@ -1,7 +1,7 @@
 /** Tests that restores and imports notice a difference in any single part of a key. */
 
 import { describe, expect, test } from "vitest";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { failure } from "../../api/client.ts";
-import { faults, on } from "../../cluster/faults.ts";
+import { faults, on } from "../../group/faults.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { BackupClient, inPieces, type Json } from "../backup-client.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Comparison } from "../../../src/backup/import/comparison.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 
 test.each([[[""]], [["2", "1"]], [["", "1"]]])(

@@ -2,12 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { GroupDirectory, type GroupEntry } from "../../../src/cluster/system/groups/directory.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { decodeCommand } from "../../../src/kv/command-codec.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { Random } from "../../sim/random.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket } from "../fake-bucket.ts";

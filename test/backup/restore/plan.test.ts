@@ -6,11 +6,11 @@ import { executeRestore } from "../../../src/backup/restore/execute.ts";
 import { planRestore } from "../../../src/backup/restore/plan.ts";
 import type { RestoreRequest } from "../../../src/backup/restore/request.ts";
 import { encodeText } from "../../../src/support/bytes/records.ts";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { storeTarget } from "../../../src/cluster/store/store-target.ts";
 import { putOperation, single } from "../../../src/kv/operations.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 
 const all = new Uint8Array(0);

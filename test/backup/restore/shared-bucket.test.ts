@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

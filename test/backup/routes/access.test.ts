@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { failure } from "../../api/client.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { BackupClient, linesOf } from "../backup-client.ts";
 
 const admin = { authorization: "Bearer first-admin" };

@@ -7,7 +7,7 @@ import { onTestFinished, vi } from "vitest";
 import { exitCodeOf, PartlyDone } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 export class Restorer {
   readonly worker = new TestWorker();

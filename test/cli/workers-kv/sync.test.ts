@@ -8,7 +8,7 @@ import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
 import { connect, type RaftClient } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 import { CloudflareKv, inSeconds, refusal } from "../../support/cloudflare-kv.ts";
 import { extent } from "../../support/extent.ts";
 import { Buffer } from "../grpc/node-buffer.ts";

@@ -3,7 +3,7 @@
 import { inspect } from "node:util";
 import { expect, test, vi } from "vitest";
 import { connect, type Fetch, key, type RaftClient, RaftError } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 const mebibyte = 2 ** 20;
 const worker = new TestWorker();

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, type Fetch, key } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

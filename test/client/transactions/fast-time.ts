@@ -3,7 +3,7 @@
 import { setTimeout as reallyLater } from "node:timers/promises";
 import { vi } from "vitest";
 import type { Fetch } from "../../../src/client/index.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 const worker = new TestWorker();
 let openRequests = 0;

@@ -3,9 +3,9 @@
 import { describe, expect, test } from "vitest";
 import { type Access, accessTo, covers, type Grant, type Role } from "../../../src/cluster/access/access.ts";
 import { guarded } from "../../../src/cluster/access/permit.ts";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
 import type { Compare, KeySpan, Operation, TxnOperation } from "../../../src/kv/model.ts";
@@ -22,7 +22,7 @@ import {
 } from "../../../src/kv/operations.ts";
 import { encodeQuery } from "../../../src/kv/query-codec.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
-import { FakeNamespace } from "../fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const key = (text: string): KeySpan => oneKey(bytes(text));

@@ -4,12 +4,12 @@ import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
 import { guarded } from "../../../src/cluster/access/permit.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
-import type { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
-import { AuthorizedStream } from "../../../src/cluster/streams/subscription.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
+import type { NodeStream } from "../../../src/group/streams/node-stream.ts";
+import { AuthorizedStream } from "../../../src/group/streams/subscription.ts";
 import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 import { allKeys } from "../../../src/kv/operations.ts";
-import { FakeNamespace } from "../fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] }));
 afterEach(() => void vi.useRealTimers());

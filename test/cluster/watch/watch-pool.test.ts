@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import type { StoreClient } from "../../../src/cluster/store/store.ts";
-import type { SubscribeOptions } from "../../../src/cluster/streams/subscription.ts";
+import type { SubscribeOptions } from "../../../src/group/streams/subscription.ts";
 import { WatchPool } from "../../../src/cluster/watch/watch-pool.ts";
 import { encodeWatchMessage } from "../../../src/kv/watch-codec.ts";
 import { useBudget } from "../../support/use-budget.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../../../src/local/testing.ts";
-import type { ObjectStatus } from "../../../src/machines/admin.ts";
+import type { ObjectStatus } from "../../../src/group/admin.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const all = { RAFT_NODE: "KeyValueNode", BOOK: "BookNode", QUEUE: "QueueNode" };

@@ -12,7 +12,7 @@ import { pipeline } from "node:stream/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { HttpUpstream } from "../../../src/cli/grpc/http-upstream.ts";
 import { createKeyPair, hasOpenssl } from "../../cli/grpc/certificates.ts";
-import { TestWorker } from "../../cluster/test-worker.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 import { CloudflareKv } from "../../support/cloudflare-kv.ts";
 import { Raftctl } from "../../support/raftctl.ts";
 

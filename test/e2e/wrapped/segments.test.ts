@@ -6,7 +6,7 @@ import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
 import type { Step } from "../../support/wrapped-classes.ts";
 import type { Order } from "../../support/wrapped-worker.ts";
-import type { ObjectStatus } from "../../../src/machines/admin.ts";
+import type { ObjectStatus } from "../../../src/group/admin.ts";
 import { unhurried } from "../../support/steady-timing.ts";
 import { patience } from "../patience.ts";
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as present from "../../../src/client/index.ts";
 import { BackupClient } from "../../backup/backup-client.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
-import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { loadClient, loadRelease } from "../../released/nodes.ts";
 import { isLong } from "../../support/extent.ts";
 import { asRequest } from "../../support/wait-order.ts";

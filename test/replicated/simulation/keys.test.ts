@@ -1,7 +1,7 @@
 /** Tests the keys with which callers repeat a call of a method, in virtual time. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { replicate } from "../../../src/replicated/replicate.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";

@@ -1,9 +1,9 @@
 /** A client that hears the messages of an object, and goes on behind the last one after each outage. */
 
-import { groupTarget } from "../../../src/cluster/access/target.ts";
+import { groupTarget } from "../../../src/group/base/target.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
-import { clientOf } from "../../../src/cluster/client/binding-clients.ts";
+import { clientOf } from "../../../src/group/client/binding-clients.ts";
 import type { Isolate } from "./application.ts";
 
 interface Frame {

@@ -6,7 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { otherBackupText } from "../../../src/backup/archive/archive.ts";
 import type { GroupState } from "../../../src/client/index.ts";
-import { Registry } from "../../../src/cluster/objects/registry.ts";
+import { Registry } from "../../../src/group/backups/registry.ts";
 import { replicate } from "../../../src/index.ts";
 import { FakeBucket, temporaryErrors } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";

@@ -1,7 +1,7 @@
 /** Tests that the nodes themselves enforce `RAFT_MAINTENANCE`, and that held work runs once afterwards. */
 
 import { describe, expect, test } from "vitest";
-import { refuseInMaintenance } from "../../../src/cluster/access/maintenance.ts";
+import { refuseInMaintenance } from "../../../src/group/base/maintenance.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { isLong } from "../../support/extent.ts";
 import { Chat, deployMaintenance, type Kind, kinds, listenTo, PlainRoom, replicated } from "../upgrades/chat.ts";

@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
-import { Registry } from "../../../src/cluster/objects/registry.ts";
+import { Registry } from "../../../src/group/backups/registry.ts";
 import { replicate, runBackups } from "../../../src/index.ts";
 import { callLibrary } from "../../../src/replicated/caller/stub.ts";
 import { groupOf } from "../../../src/replicated/calls/object-names.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { watchResponse } from "../../../src/client/watches/watch-response.ts";
-import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { readMembers } from "../../../src/support/settings/env.ts";
 import type { Sink } from "../../../src/node/contract/streams.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { Registry } from "../../../src/cluster/objects/registry.ts";
+import { Registry } from "../../../src/group/backups/registry.ts";
 import { replicas } from "../../../src/index.ts";
 import { groupOf } from "../../../src/replicated/calls/object-names.ts";
 import { decodeValue } from "../../../src/replicated/codec/values.ts";

@@ -1,8 +1,8 @@
 /** Tests restores of earlier versions into groups in trouble, against a twin that was migrated in place. */
 
 import { expect, test } from "vitest";
-import { type ApiError, returning } from "../../../src/cluster/base/errors.ts";
-import { allTables, exactlyOnce } from "../../../src/machines/exactly-once.ts";
+import { type ApiError, returning } from "../../../src/group/base/errors.ts";
+import { allTables, exactlyOnce } from "../../../src/group/state-machines/exactly-once.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";

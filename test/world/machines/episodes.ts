@@ -4,9 +4,9 @@
 
 import { expect } from "vitest";
 import { concatenate } from "../../../src/support/bytes/records.ts";
-import { ApiError, returning } from "../../../src/cluster/base/errors.ts";
+import { ApiError, returning } from "../../../src/group/base/errors.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
-import type { ObjectNode } from "../../../src/machines/admin.ts";
+import type { ObjectNode } from "../../../src/group/admin.ts";
 import type { Rule } from "../../system/network.ts";
 import type { Line } from "./drawn-machine.ts";
 import { disturb } from "./ledger.ts";

@@ -1,7 +1,7 @@
 /** Draws calls and faults for a journal, and compares its rows with a ledger of what the callers were told. */
 
 import { expect } from "vitest";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import type { Rule } from "../../system/network.ts";

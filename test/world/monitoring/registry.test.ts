@@ -1,10 +1,10 @@
 /** Tests that health sees replicated objects and state machines, through the registry of their class. */
 
 import { expect, test, vi } from "vitest";
-import { groupTarget } from "../../../src/cluster/access/target.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
-import { askMonitor } from "../../../src/cluster/base/monitor.ts";
-import { FailureReports } from "../../../src/cluster/routing/failure-reports.ts";
+import { groupTarget } from "../../../src/group/base/target.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
+import { askMonitor } from "../../../src/group/base/monitor.ts";
+import { FailureReports } from "../../../src/group/routing/failure-reports.ts";
 import { raftGroup } from "../../../src/index.ts";
 import { Random } from "../../sim/random.ts";
 import { PlainNamespace } from "../fleet/plain-objects.ts";

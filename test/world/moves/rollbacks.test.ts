@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { Importer } from "../../../src/backup/import/import.ts";
 import type { RaftClient, RaftError } from "../../../src/client/index.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { Random } from "../../sim/random.ts";
 import type { Site } from "../story/site.ts";
 import { hour } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Tests requests that a stub passes on to a node. */
 
 import { expect, test } from "vitest";
-import { groupTarget } from "../../../src/cluster/access/target.ts";
+import { groupTarget } from "../../../src/group/base/target.ts";
 import { forward } from "../../../src/replicated/caller/forward.ts";
 import { begin } from "../benchmark/scenes.ts";
 import { cartClass } from "../user.ts";

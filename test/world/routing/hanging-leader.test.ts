@@ -1,7 +1,7 @@
 /** Tests writes at the beginning and the end of a hang. */
 
 import { expect, test } from "vitest";
-import { regionalRecords } from "../../../src/cluster/routing/node-client.ts";
+import { regionalRecords } from "../../../src/group/routing/node-client.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
 import { inWorld } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Tests what it costs that a waiting write looks for the successor of its leader. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { GroupView } from "../../../src/cluster/routing/group-view.ts";
+import { GroupView } from "../../../src/group/routing/group-view.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Server } from "../../system/exchange.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";

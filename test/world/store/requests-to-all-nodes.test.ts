@@ -1,7 +1,7 @@
 /** Tests crowds of requests of which each calls all nodes. */
 
 import { expect, test } from "vitest";
-import { maxQueuedCalls } from "../../../src/cluster/routing/transport/call-window.ts";
+import { maxQueuedCalls } from "../../../src/group/routing/transport/call-window.ts";
 import { begin, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
 import { inWorld } from "../world.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { vi } from "vitest";
 import { Importer } from "../../../src/backup/import/import.ts";
 import type { ImportResult } from "../../../src/client/index.ts";
-import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { ApiError } from "../../../src/group/base/errors.ts";
 import { privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { day, play, type Reply } from "../world.ts";

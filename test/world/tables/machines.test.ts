@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { createApp } from "../../../src/app.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
-import { exactlyOnce } from "../../../src/machines/exactly-once.ts";
+import { exactlyOnce } from "../../../src/group/state-machines/exactly-once.ts";
 import { exportParts } from "../../../src/objects/dump/export-parts.ts";
 import { sqlDump } from "../../../src/objects/dump/sql-dump.ts";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";

@@ -17,14 +17,19 @@ import { type Env, systemGroup } from "../../../support/settings/env.ts";
 import { internalPath } from "../../../node/protocol/calls.ts";
 import { parseJson } from "../../../support/json/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../node/protocol/membership.ts";
-import { ClusterClient } from "../../client/cluster-client.ts";
-import { ApiError, ignoring } from "../../base/errors.ts";
-import { askStatus, idsOf } from "../../members/node-status.ts";
+import { ClusterClient } from "../../../group/client/cluster-client.ts";
+import { ApiError, ignoring } from "../../../group/base/errors.ts";
+import { askStatus, idsOf } from "../../../group/members/node-status.ts";
 import { nameOfWrite } from "../../base/idempotency.ts";
-import { defaultGroup, type Target, within } from "../../access/target.ts";
+import { defaultGroup, type Target, within } from "../../../group/base/target.ts";
 import { systemTarget } from "../../store/store-target.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
-import { deleteRegionalRecords, findNodes, type FoundNodes, readRecord } from "../../members/recorded-nodes.ts";
+import {
+  deleteRegionalRecords,
+  findNodes,
+  type FoundNodes,
+  readRecord,
+} from "../../../group/members/recorded-nodes.ts";
 
 /**
  * Identifies the group that a request means. Suppose that the response to a deletion is lost, another client creates

@@ -12,12 +12,12 @@ import { decodeAnswer, encodeQuery } from "../../../kv/query-codec.ts";
 import { parseJson } from "../../../support/json/json.ts";
 import { BoundedMap } from "../../../support/memory/bounded-map.ts";
 import { mayRememberData } from "../../../support/platform/known-data.ts";
-import { ApiError, notUnderstood } from "../../base/errors.ts";
-import { firstDiscoveryMs, maxDiscoveryMs } from "../../routing/retry-policy.ts";
-import { SharedLookups } from "../../routing/shared-lookups.ts";
-import type { NodeAnswer } from "../../routing/transport/node-call.ts";
-import { countdown, type Reader, type Target, within } from "../../access/target.ts";
-import { withRemedy } from "../../base/advice.ts";
+import { ApiError, notUnderstood } from "../../../group/base/errors.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "../../../group/routing/retry-policy.ts";
+import { SharedLookups } from "../../../group/routing/shared-lookups.ts";
+import type { NodeAnswer } from "../../../group/routing/transport/node-call.ts";
+import { countdown, type Reader, type Target, within } from "../../../group/base/target.ts";
+import { withRemedy } from "../../../group/base/advice.ts";
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;

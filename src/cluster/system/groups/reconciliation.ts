@@ -8,11 +8,11 @@
  */
 
 import { epochOf } from "../../../node/protocol/membership.ts";
-import type { ClusterClient } from "../../client/cluster-client.ts";
-import { ApiError, ignoring, returning } from "../../base/errors.ts";
-import { reportGroup } from "../../members/node-status.ts";
+import type { ClusterClient } from "../../../group/client/cluster-client.ts";
+import { ApiError, ignoring, returning } from "../../../group/base/errors.ts";
+import { reportGroup } from "../../../group/members/node-status.ts";
 import { StoreClient } from "../../store/store.ts";
-import { type Target, within } from "../../access/target.ts";
+import { type Target, within } from "../../../group/base/target.ts";
 import { finishDeletion } from "./deletion.ts";
 import { GroupDirectory, type GroupEntry } from "./directory.ts";
 

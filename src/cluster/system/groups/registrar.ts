@@ -7,13 +7,13 @@
  */
 
 import { BoundedMap } from "../../../support/memory/bounded-map.ts";
-import { callBucket, listBucket, putText } from "../../base/bucket.ts";
+import { callBucket, listBucket, putText } from "../../../group/backups/bucket.ts";
 import { ignoringLock } from "../../../support/platform/bucket-calls.ts";
-import { logAccess } from "../../base/log.ts";
-import { ClusterClient } from "../../client/cluster-client.ts";
+import { logAccess } from "../../../group/base/log.ts";
+import { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { type Env, systemGroup } from "../../../support/settings/env.ts";
-import type { KeepAlive } from "../../routing/transport/node-call.ts";
-import { defaultGroup } from "../../access/target.ts";
+import type { KeepAlive } from "../../../group/routing/transport/node-call.ts";
+import { defaultGroup } from "../../../group/base/target.ts";
 import { GroupDirectory } from "./directory.ts";
 
 /** Limits the memory of an isolate that serves many groups. The oldest is removed first, and registered again when used. */

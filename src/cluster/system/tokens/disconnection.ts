@@ -10,11 +10,11 @@ import { internalPath } from "../../../node/protocol/calls.ts";
 import { mapInLanes } from "../../../support/memory/lanes.ts";
 import { Deadline, pause } from "../../../support/time/time.ts";
 import { hasGroup, openingAgeMs } from "../../access/access.ts";
-import type { ClusterClient } from "../../client/cluster-client.ts";
-import { ignoring } from "../../base/errors.ts";
+import type { ClusterClient } from "../../../group/client/cluster-client.ts";
+import { ignoring } from "../../../group/base/errors.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
-import { tellNodes } from "../../members/node-status.ts";
-import type { Target } from "../../access/target.ts";
+import { tellNodes } from "../../../group/members/node-status.ts";
+import type { Target } from "../../../group/base/target.ts";
 
 /** How long to wait for a connection that was authorized just before the change, and is still on its way to a node. */
 const travelMs = 250;

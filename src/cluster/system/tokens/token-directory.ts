@@ -6,10 +6,10 @@
  */
 
 import type { Access } from "../../access/access.ts";
-import { ApiError } from "../../base/errors.ts";
-import { logAccess } from "../../base/log.ts";
+import { ApiError } from "../../../group/base/errors.ts";
+import { logAccess } from "../../../group/base/log.ts";
 import { type LookupContext, RecordCache } from "../record-cache.ts";
-import type { Target } from "../../access/target.ts";
+import type { Target } from "../../../group/base/target.ts";
 import { digestOf, matchesSecret, type ReadToken } from "../../access/secret.ts";
 import { TokenNames } from "./token-names.ts";
 import { accessOf, type TokenRecord, TokenStore } from "./token-store.ts";

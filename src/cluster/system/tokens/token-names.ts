@@ -2,7 +2,7 @@
 
 import { maxPageItems } from "../../../kv/limits.ts";
 import { type LookupContext, RecordCache } from "../record-cache.ts";
-import type { Target } from "../../access/target.ts";
+import type { Target } from "../../../group/base/target.ts";
 import { type TokenRecord, TokenStore } from "./token-store.ts";
 
 const maxListsOfName = 16;

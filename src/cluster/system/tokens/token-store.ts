@@ -10,12 +10,12 @@
 import { isIdentifier } from "../../../support/settings/env.ts";
 import { encodeJson, isObject, parseJson } from "../../../support/json/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../../access/access.ts";
-import type { ClusterClient } from "../../client/cluster-client.ts";
-import { ApiError, ignoring, notUnderstood } from "../../base/errors.ts";
+import type { ClusterClient } from "../../../group/client/cluster-client.ts";
+import { ApiError, ignoring, notUnderstood } from "../../../group/base/errors.ts";
 import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
-import type { Position } from "../../routing/transport/node-call.ts";
+import type { Position } from "../../../group/routing/transport/node-call.ts";
 import { exactlyOnce, StoreClient } from "../../store/store.ts";
-import { defaultGroup, type Target } from "../../access/target.ts";
+import { defaultGroup, type Target } from "../../../group/base/target.ts";
 import { maxPageItems } from "../../../kv/limits.ts";
 import type { Revisions } from "../../../kv/model.ts";
 import {

@@ -1,11 +1,11 @@
 /** Authorizes the users of etcd's API by the records of their groups. */
 
 import type { Access } from "../../access/access.ts";
-import { ApiError } from "../../base/errors.ts";
-import { logAccess } from "../../base/log.ts";
+import { ApiError } from "../../../group/base/errors.ts";
+import { logAccess } from "../../../group/base/log.ts";
 import { type LookupContext, RecordCache } from "../record-cache.ts";
 import { StoreClient } from "../../store/store.ts";
-import type { Target } from "../../access/target.ts";
+import type { Target } from "../../../group/base/target.ts";
 import { digestOf, matchesSecret } from "../../access/secret.ts";
 import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./record.ts";

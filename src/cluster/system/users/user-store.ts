@@ -3,7 +3,7 @@
 import { encodeJson } from "../../../support/json/json.ts";
 import { withShare } from "../../../support/memory/memory.ts";
 import { Deadline } from "../../../support/time/time.ts";
-import { ApiError, groupDeleted, notUnderstood } from "../../base/errors.ts";
+import { ApiError, groupDeleted, notUnderstood } from "../../../group/base/errors.ts";
 import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { StoreClient } from "../../store/store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../../kv/operations.ts";

@@ -1,12 +1,12 @@
 /** Tests how a deletion that missed a node is completed, after a new group has taken the name. */
 
 import { expect, test } from "vitest";
-import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../../../src/group/client/cluster-client.ts";
 import { finishDeletions } from "../../../../src/cluster/system/groups/deletion.ts";
 import { GroupDirectory } from "../../../../src/cluster/system/groups/directory.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { memberRecord } from "../../../../src/node/protocol/membership.ts";
-import { FakeNamespace } from "../../fake-namespace.ts";
+import { FakeNamespace } from "../../../group/fake-namespace.ts";
 
 test.each([
   ["is deleted with the last node", null, ["n3", memberRecord.node]],

@@ -1,12 +1,12 @@
 /** Tests the directory of groups over the real store, and how groups get into it. */
 
 import { describe, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
+import { ClusterClient } from "../../../../src/group/client/cluster-client.ts";
 import { GroupDirectory } from "../../../../src/cluster/system/groups/directory.ts";
 import { GroupRegistrar, registerUnlisted } from "../../../../src/cluster/system/groups/registrar.ts";
 import { fakeBucket } from "../../../backup/fake-bucket.ts";
-import { FakeNamespace } from "../../fake-namespace.ts";
-import { TestWorker } from "../../test-worker.ts";
+import { FakeNamespace } from "../../../group/fake-namespace.ts";
+import { TestWorker } from "../../../group/test-worker.ts";
 import { patience } from "../../../support/patience.ts";
 
 class World {

@@ -2,7 +2,7 @@
 
 import { Journal } from "../../../../src/replicated/machine/journal.ts";
 import { Access } from "../../../../src/replicated/instance/access.ts";
-import { KeptResults } from "../../../../src/machines/kept-results.ts";
+import { KeptResults } from "../../../../src/group/state-machines/kept-results.ts";
 import { outsideRuns, presentRun } from "../../../../src/replicated/sandbox/late-code.ts";
 import type { Change } from "../../../../src/replicated/tables/recorder.ts";
 import { Life } from "../../../../src/replicated/wrapped/life.ts";

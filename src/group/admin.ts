@@ -1,0 +1,150 @@
+/** The operations on a group as a whole that need no knowledge of its state machine. */
+
+import { ApiError } from "./base/errors.ts";
+import { placeGroup, refuseMoves } from "./members/placement.ts";
+import { createUnlisted, eraseUnlisted } from "./members/unlisted.ts";
+import { type MemberReport, reportGroup } from "./members/node-status.ts";
+import { recoverGroup } from "./recovery/recovery.ts";
+import type { Target } from "./base/target.ts";
+import { checkedMembers, pathIn } from "../support/settings/env.ts";
+import type { MemberSpecification, NodeStatus } from "../node/protocol/calls.ts";
+import { recoveryConfirmation } from "../node/protocol/membership.ts";
+import { clientOf } from "./client/binding-clients.ts";
+
+/** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
+export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
+  readonly role?: MemberSpecification["role"];
+}
+
+export interface ObjectStatus {
+  /** The name of its group in log lines. Its nodes are the Durable Objects `group/id`. */
+  readonly group: string;
+  /** Null if no node that responds is the leader. */
+  readonly leader: string | null;
+  /**
+   * The last operation within a week that the library has refused without any caller seeing the error, such as a
+   * `fetch` in an alarm. Missing if there is none.
+   */
+  readonly refusal?: NonNullable<NodeStatus["unseenRefusal"]>;
+  /**
+   * The alarm or one scheduled method that has thrown, and waits for its retry: its name, its id for `unschedule`, and when
+   * it was first due. The leader logs each error as `method_failed`.
+   */
+  readonly failing?: NonNullable<NodeStatus["failingSchedule"]>;
+  /** Each member with its own status, or with the reason why it has given none. */
+  readonly nodes: readonly (MemberSpecification & {
+    readonly status: NodeStatus | null;
+    readonly reason: string | null;
+  })[];
+}
+
+/**
+ * What `$admin` offers for a replicated object and for a group of a state machine alike. The public interfaces extend it
+ * through `Required`, so that the reference lists these methods as their own.
+ */
+export interface CommonAdmin {
+  /** Asks every node, and needs no leader. */
+  status(): Promise<ObjectStatus>;
+  /** Erases the storage of every node. Calls then fail with the code `group_deleted`, until `create` or `restore`. */
+  delete(): Promise<void>;
+  /** Lets a deleted object begin again without any data. Does nothing to one that exists. */
+  create(): Promise<void>;
+  /** Adds the node `by`, which needs a new id, and removes the node `id` once the new node has all data. */
+  replaceNode(id: string, by: ObjectNode): Promise<void>;
+  /** Adds and removes nodes until the object has exactly the given nodes. */
+  setNodes(nodes: readonly ObjectNode[]): Promise<void>;
+  /**
+   * Continues with one node after the others are lost for good. Refused while a majority responds, and without `force` if another
+   * node has a newer log. Add nodes with `setNodes` afterwards.
+   */
+  recover(
+    id: string,
+    options: { readonly confirm: typeof recoveryConfirmation; readonly force?: boolean },
+  ): Promise<void>;
+}
+
+/** Calls its argument with the group's target. */
+export type UsingTarget = <Result>(work: (target: Target) => Promise<Result>) => Promise<Result>;
+
+/** @param probe see `Recovery.probe` */
+export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdmin {
+  return {
+    status: () => using(status),
+    delete: () => using((target) => eraseUnlisted(clientOf(target), target)),
+    create: async () => void (await using((target) => createUnlisted(clientOf(target), target))),
+    replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),
+    setNodes: (nodes) => using((target) => setNodes(target, nodes)),
+    recover: (node, options) =>
+      using(async (target) => {
+        const { confirm, force = false, ...others }: Readonly<Record<string, unknown>> = { ...options };
+        const [unknown] = Object.keys(others);
+        if (unknown !== undefined) {
+          throw new ApiError("invalid_parameter", `Unknown option \`${unknown}\`. Use confirm, force.`);
+        }
+        if (typeof force !== "boolean") throw new ApiError("invalid_parameter", "`force` must be true or false.");
+        if (confirm !== recoveryConfirmation) {
+          throw new ApiError("not_confirmed", `Confirm the loss with { confirm: "${recoveryConfirmation}" }.`);
+        }
+        await recoverGroup(clientOf(target), target, { node, force, probe });
+      }),
+  };
+}
+
+async function status(target: Target): Promise<ObjectStatus> {
+  const { nodes, newest } = await reportGroup(clientOf(target), target);
+  const describe = ({ member, report }: MemberReport): ObjectStatus["nodes"][number] =>
+    "status" in report
+      ? { ...member, status: report.status, reason: null }
+      : { ...member, status: null, reason: report.startFailure ?? report.reason };
+  const refusals = nodes.flatMap((node) => describe(node).status?.unseenRefusal ?? []);
+  const [refusal] = refusals.toSorted((one, other) => other.atMs - one.atMs);
+  const failing = newest?.status.failingSchedule;
+  return {
+    ...(refusal !== undefined && { refusal }),
+    ...(failing !== undefined && { failing }),
+    group: target.group,
+    leader: newest?.status.role === "leader" ? newest.status.id : null,
+    nodes: nodes.map(describe),
+  };
+}
+
+async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<void> {
+  if (by.id === id) {
+    throw new ApiError("invalid_parameter", "The new node needs a different id from the node that it replaces.");
+  }
+  // A list needs a voter, and `by` may be a learner.
+  readNodes([by, { id }], ["by", ""]);
+  const { members } = (await clientOf(target).leaderStatus(target)).status;
+  const replaced = members.find((member) => member.id === id);
+  if (replaced === undefined && !members.some((member) => member.id === by.id)) {
+    throw new ApiError("invalid_parameter", `${id} is not a node of this object.`);
+  }
+  if (replaced === undefined) return;
+  const others = members.filter((member) => member.id !== id && member.id !== by.id);
+  const kept = others.map((member) => ({ id: member.id, role: member.promoting ? "voter" : member.role }));
+  await setNodes(target, [...kept, { role: replaced.role, ...by }]);
+}
+
+/**
+ * Checks nodes by the rules of `RAFT_MEMBERS`, but refuses what that setting only warns of, and names the caller's
+ * argument.
+ *
+ * @param names what a message calls each node, if the nodes were not passed as a list
+ */
+function readNodes(nodes: readonly ObjectNode[], names: readonly string[] = []): readonly MemberSpecification[] {
+  const nameOf = (position?: number, field?: string): string => {
+    const name = position === undefined ? undefined : names[position];
+    if (name === undefined) return `The argument ${pathIn("nodes", position, field)}`;
+    return `The argument ${[name, field].filter(Boolean).join(".")}`;
+  };
+  const refusal = (problem: string): Error => new ApiError("invalid_parameter", `${problem}.`);
+  return checkedMembers(nodes, nameOf, refusal, (problem) => {
+    throw refusal(problem);
+  });
+}
+
+async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {
+  const wanted = readNodes(nodes);
+  refuseMoves((await clientOf(target).leaderStatus(target)).status.members, wanted);
+  await placeGroup(clientOf(target), target, wanted, "replace");
+}
