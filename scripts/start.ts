@@ -1,6 +1,6 @@
 /** `npm start`: runs a local cluster until Ctrl-C. */
 
-import { labPath } from "../src/api/routes/console.ts";
+import { labPath } from "../src/deployment/routes/console.ts";
 import { emulate } from "../src/local/emulate.ts";
 import { type Project, readSecret } from "../src/local/project.ts";
 import { serve } from "../src/local/serve.ts";

@@ -1,8 +1,8 @@
 /** Compares the metrics that the nodes and the Worker serve with their page in the manual. */
 
 import { expect, test } from "vitest";
-import { deploymentMetrics } from "../src/api/deployment-metrics.ts";
-import type { Survey } from "../src/cluster/health/survey.ts";
+import { deploymentMetrics } from "../src/deployment/health/metrics.ts";
+import type { Survey } from "../src/deployment/health/survey.ts";
 import { type MetricsSource, NodeMetrics } from "../src/node/metrics/node-metrics.ts";
 import { TestNode } from "./raft/test-node.ts";
 import { readTree } from "./support/source-tree.ts";

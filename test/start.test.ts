@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { compileFunction } from "node:vm";
 import { build } from "esbuild";
 import { expect, test, vi } from "vitest";
-import { createApp } from "../src/app.ts";
+import { createApp } from "../src/deployment/app.ts";
 import { projectPath } from "./support/source-tree.ts";
 
 const whole = 'export * from "durable-raft"; export * from "durable-raft/client";';

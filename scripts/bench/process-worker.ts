@@ -1,6 +1,6 @@
 /** The shipped Worker for `--processes`, whose nodes call each other directly over loopback. */
 
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { deliver, deliveryPath, nodeOf } from "../../test/chaos/routed-namespace.ts";

@@ -1,6 +1,6 @@
 /** Describes the administration's routes from the OpenAPI document. */
 
-import { describeApi } from "../../src/api/openapi/document.ts";
+import { describeApi } from "../../src/deployment/openapi/document.ts";
 import { anchorOf, listItem, paragraphs } from "./markdown.ts";
 
 /** The parts of OpenAPI that the page shows. */

@@ -1,7 +1,7 @@
 /** Describes a local cluster for the terminal. */
 
 import { readJwtSettings } from "../api/auth/jwt.ts";
-import { outdatedProfile, settingWarnings, unsafeProfile } from "../cluster/health/setting-warnings.ts";
+import { outdatedProfile, settingWarnings, unsafeProfile } from "../deployment/health/setting-warnings.ts";
 import { isObject } from "../support/json/json.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { type ErrorBody, failure, TestClient } from "./client.ts";
 

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { describeOperations } from "../../src/api/openapi/document.ts";
+import { describeOperations } from "../../src/deployment/openapi/document.ts";
 import { queryOf } from "../../src/api/openapi/schema.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../group/fake-namespace.ts";

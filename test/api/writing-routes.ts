@@ -1,6 +1,6 @@
 /** Sample requests for each route that can write, in the HTTP API and in etcd's. */
 
-import { describeOperations } from "../../src/api/openapi/document.ts";
+import { describeOperations } from "../../src/deployment/openapi/document.ts";
 import { memberIdOf } from "../../src/etcd/call.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";

@@ -10,7 +10,7 @@ import type { AddFlags } from "../../src/cli/init/choices.ts";
 import { presets } from "../../src/config/defaults.ts";
 import type { WranglerConfig } from "../../src/cli/init/store-settings.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
-import { settingFindings } from "../../src/cluster/health/setting-warnings.ts";
+import { settingFindings } from "../../src/deployment/health/setting-warnings.ts";
 import { add, type Files, filesIn, writeFiles } from "../support/added-project.ts";
 
 const root = mkdtempSync(join(tmpdir(), "durable-raft-add-"));

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { RaftAdmin } from "../../src/client/index.ts";
-import { costOf } from "../../src/cluster/health/cost.ts";
+import { costOf } from "../../src/deployment/health/cost.ts";
 
 test.each([
   [5000, [], 1],

@@ -1,7 +1,7 @@
 /** Tests what `withStore` adds to a Worker. `npm run package` runs the result in `cf`. */
 
 import { expect, test, vi } from "vitest";
-import { settingFindings } from "../../src/cluster/health/setting-warnings.ts";
+import { settingFindings } from "../../src/deployment/health/setting-warnings.ts";
 import { withStore } from "../../src/config/index.ts";
 
 const shop = { name: "shop", compatibilityDate: "2026-10-01" };

@@ -1,6 +1,6 @@
 /** One isolate of the Worker over fake nodes, for the clients of the tests. */
 
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import type { FakeGroup } from "./fake-group.ts";
 import { FakeNamespace } from "./fake-namespace.ts";

@@ -3,8 +3,8 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [peers, findings, scenes] = [
-  "cluster/health/unheard-peers",
-  "cluster/health/findings",
+  "deployment/health/unheard-peers",
+  "deployment/health/findings",
   "world/monitoring/findings",
 ];
 

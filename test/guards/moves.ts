@@ -33,7 +33,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "retry reports an undone write": ["kv/machine", 'recordsIn(this.marks?.(), "rollback")', "[]", rollbacks, "retry"],
   "rollback fails a neighbour's retry": [undone, "if (!isCovered) return false;", "", rollbacks, "retry"],
   "unfinished restore is not named": [
-    "cluster/health/backup-age",
+    "deployment/health/backup-age",
     "unfinishedMs.length > 0",
     "false",
     rollbacks,

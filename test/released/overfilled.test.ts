@@ -1,7 +1,7 @@
 /** Brings back groups whose disks 75fb1e0 has overfilled, in the ways that the manual describes. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";

@@ -1,6 +1,6 @@
 /** Takes a deployment from a release to today's code in virtual time, under load and faults. */
 
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { Random } from "../sim/random.ts";

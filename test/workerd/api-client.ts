@@ -1,7 +1,7 @@
 /** A client of the public API in front of the nodes under test. */
 
 import { env } from "cloudflare:workers";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import type { TestGroup } from "./test-group.ts";
 

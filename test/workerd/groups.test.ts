@@ -2,7 +2,7 @@
 
 import { env } from "cloudflare:workers";
 import { afterEach, describe, expect, test } from "vitest";
-import { createApp, finishDeletions } from "../../src/app.ts";
+import { createApp, finishDeletions } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";
 import { type ApiAnswer, ApiClient } from "./api-client.ts";

@@ -7,7 +7,7 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";
 import { env } from "cloudflare:workers";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

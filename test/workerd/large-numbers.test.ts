@@ -3,7 +3,7 @@
 import { createExecutionContext } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { Raft } from "../../src/binding/entrypoint.ts";
 import { connect } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";

@@ -2,9 +2,9 @@
 
 import { env as bindings } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { runObjectBackups } from "../../src/objects/schedule.ts";
+import { runObjectBackups } from "../../src/deployment/object-backups/schedule.ts";
 import { lab } from "./lab.ts";
 
 const vars = { RAFT_OPEN: "loopback", RAFT_BACKUP_PLAN: { classes: ["LAB"] } };

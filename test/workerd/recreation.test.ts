@@ -3,7 +3,7 @@
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
 import { RequestMemory } from "../../src/api/body/request-memory.ts";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { Archive } from "../../src/backup/archive/archive.ts";
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { TokenStore } from "../../src/cluster/system/tokens/token-store.ts";

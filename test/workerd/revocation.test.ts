@@ -3,7 +3,7 @@
 import { evictDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { deleteGroup } from "../../src/cluster/system/groups/deletion.ts";
 import { groupTarget } from "../../src/group/base/target.ts";

@@ -3,7 +3,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env as bindings } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { createApp } from "../../src/app.ts";
+import { createApp } from "../../src/deployment/app.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import type { RowFilter } from "../../src/node/protocol/tables.ts";

@@ -4,7 +4,7 @@ import { parse } from "smol-toml";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { type Layout, presets } from "../../src/config/defaults.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
-import { scheduled } from "../../src/scheduled.ts";
+import { scheduled } from "../../src/deployment/scheduled.ts";
 import { profiles } from "../../src/support/settings/timing.ts";
 import { locationOf } from "../../src/support/platform/distances.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";

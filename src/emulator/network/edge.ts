@@ -8,7 +8,7 @@
  * response.
  */
 
-import { createApp } from "../../app.ts";
+import { createApp } from "../../deployment/app.ts";
 import { Raft } from "../../binding/entrypoint.ts";
 import { KvNamespace } from "../../binding/kv-namespace.ts";
 import { ClusterClient } from "../../group/client/cluster-client.ts";

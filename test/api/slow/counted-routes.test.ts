@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { describeOperations } from "../../../src/api/openapi/document.ts";
+import { describeOperations } from "../../../src/deployment/openapi/document.ts";
 import { systemGroup } from "../../../src/support/settings/env.ts";
 import { faults } from "../../group/faults.ts";
 import { TestWorker } from "../../group/test-worker.ts";

@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { describeOperations } from "../../../src/api/openapi/document.ts";
+import { describeOperations } from "../../../src/deployment/openapi/document.ts";
 import { type Env, systemGroup } from "../../../src/support/settings/env.ts";
 import { methods } from "../../../src/etcd/methods.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";

@@ -12,7 +12,7 @@ import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
 import { prepareWords } from "../../../src/cli/words.ts";
 import { type ObjectState, RaftAdmin } from "../../../src/client/index.ts";
-import { finding } from "../../../src/cluster/health/findings.ts";
+import { finding } from "../../../src/deployment/health/findings.ts";
 import type { LocalCluster } from "../../support/test-cluster.ts";
 import { patience } from "../patience.ts";
 

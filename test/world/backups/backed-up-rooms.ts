@@ -2,14 +2,14 @@
 
 import { hash } from "node:crypto";
 import { vi } from "vitest";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, Replicated } from "../../../src/index.ts";
 import { stubOf } from "../../../src/replicated/caller/stub.ts";
-import { scheduled } from "../../../src/scheduled.ts";
+import { scheduled } from "../../../src/deployment/scheduled.ts";
 import { FakeBucket } from "../../backup/fake-bucket.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Actor } from "../../system/timeline.ts";

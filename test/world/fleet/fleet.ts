@@ -10,7 +10,7 @@ import { valuesTable } from "../../../src/replicated/tables/stored-values.ts";
 import { decodeExport } from "../../../src/replicated/transfer/export-format.ts";
 import { contentOf } from "../../../src/replicated/transfer/table-import.ts";
 import type { Page } from "../../../src/replicated/transfer/table-pages.ts";
-import { scheduled } from "../../../src/scheduled.ts";
+import { scheduled } from "../../../src/deployment/scheduled.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { maps } from "../map.ts";
 import { RoomsWorld, type RoomsEnv, type Version } from "./rooms-world.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { backupMade, noteBackups } from "../../../src/backup/archive/outcomes.ts";
-import { findingCodes } from "../../../src/cluster/health/findings.ts";
+import { findingCodes } from "../../../src/deployment/health/findings.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { isLong } from "../../support/extent.ts";
 import { hasPromtool, promtoolErrors, promtoolHint } from "../../support/promtool.ts";

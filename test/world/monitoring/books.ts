@@ -1,10 +1,10 @@
 /** A Worker without the store and without a bucket, whose books are replicated objects or state machines. */
 
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import type { DeploymentHealth, RegisteredGroupPage } from "../../../src/client/index.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce, raftGroup, replicas, Replicated } from "../../../src/index.ts";
-import { scheduled } from "../../../src/scheduled.ts";
+import { scheduled } from "../../../src/deployment/scheduled.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Actor } from "../../system/timeline.ts";
 import { encode, type NodeClass, nodeClassOf } from "../machines/scene.ts";

@@ -7,7 +7,7 @@ import type { DeploymentHealth, GroupState } from "../../../src/client/index.ts"
 import { groupTarget } from "../../../src/group/base/target.ts";
 import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { noteBackups } from "../../../src/backup/archive/outcomes.ts";
-import { type FindingCode, findingCodes, type Health } from "../../../src/cluster/health/findings.ts";
+import { type FindingCode, findingCodes, type Health } from "../../../src/deployment/health/findings.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { presets } from "../../../src/config/defaults.ts";
 import { adding } from "../../../src/kv/restore-records.ts";

@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
 import type { DeploymentHealth } from "../../../src/client/index.ts";
-import { announceHealth } from "../../../src/cluster/health/alerts.ts";
+import { announceHealth } from "../../../src/deployment/health/alerts.ts";
 import { askMonitor } from "../../../src/group/base/monitor.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";

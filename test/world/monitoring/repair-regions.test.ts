@@ -1,7 +1,7 @@
 /** Tests where the members of a group are after a repair, and what is left of those that it has replaced. */
 
 import { expect, test } from "vitest";
-import type { Health } from "../../../src/cluster/health/findings.ts";
+import type { Health } from "../../../src/deployment/health/findings.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { internalPath, refusalStatus } from "../../../src/node/protocol/calls.ts";
 import { askStatus } from "../../../src/node/membership/member-record.ts";

@@ -1,7 +1,7 @@
 /** Runs each command of an operator on each kind of group, and tests what the name of a group may reach. */
 
 import { describe, expect, test, vi } from "vitest";
-import { describeOperations } from "../../../src/api/openapi/document.ts";
+import { describeOperations } from "../../../src/deployment/openapi/document.ts";
 import type { Cost, GroupState } from "../../../src/client/index.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { nodeStarted, ReplicatedObject } from "../../../src/node/replicated-object.ts";

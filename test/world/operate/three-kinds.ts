@@ -1,7 +1,7 @@
 /** A Worker with the store, a replicated class, a state machine and a plain class, and its operator. */
 
 import { vi } from "vitest";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { exitCodeOf, messageOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";

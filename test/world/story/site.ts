@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import type { Command } from "commander";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { exitCodeOf } from "../../../src/cli/exit.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { connect, type ConnectOptions, type RaftClient } from "../../../src/client/index.ts";

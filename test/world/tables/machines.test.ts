@@ -2,12 +2,12 @@
 
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
 import { exactlyOnce } from "../../../src/group/state-machines/exactly-once.ts";
-import { exportParts } from "../../../src/objects/dump/export-parts.ts";
-import { sqlDump } from "../../../src/objects/dump/sql-dump.ts";
+import { exportParts } from "../../../src/deployment/tables/dump/export-parts.ts";
+import { sqlDump } from "../../../src/deployment/tables/dump/sql-dump.ts";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";

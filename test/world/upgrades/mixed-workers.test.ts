@@ -6,7 +6,7 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { connect, type Fetch, type RaftClient, type RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";

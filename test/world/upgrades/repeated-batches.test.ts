@@ -1,7 +1,7 @@
 /** Tests batches that are repeated through Workers and nodes of either release, and with the rules of shared rows. */
 
 import { expect, test } from "vitest";
-import { createApp } from "../../../src/app.ts";
+import { createApp } from "../../../src/deployment/app.ts";
 import { connect, type Fetch, RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { lineRunRules } from "../../../src/kv/rules.ts";

@@ -1,7 +1,7 @@
 /** Tests calls to single nodes: retries of the platform make nothing take effect twice. */
 
 import { expect, test } from "vitest";
-import { createApp } from "../../../../src/app.ts";
+import { createApp } from "../../../../src/deployment/app.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { type Loss, withPlatformRetries } from "../../platform-retries.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";

@@ -1,0 +1,149 @@
+/**
+ * Finds a class, its objects and their backups, without creating an object.
+ *
+ * Any command to a name would create that object, so these functions first read the class's registry.
+ *
+ * Several deployments can share a bucket, each with a registry of its own. The others are the class's "relatives", and
+ * those that backed it up earlier are its "predecessors". Their objects are found too, so that an operator can restore
+ * them here.
+ */
+
+import { plansClass } from "../../group/backups/backup-plan.ts";
+import { callBucket } from "../../group/backups/bucket.ts";
+import { ApiError, returning } from "../../group/base/errors.ts";
+import { missingForObjects } from "../health/class-findings.ts";
+import { maxStatusMs } from "../../group/members/node-status.ts";
+import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
+import { earlierObjects } from "../health/predecessors.ts";
+import type { Registry } from "../../group/backups/registry.ts";
+import type { ObjectBackup, ObjectEntry } from "../../node/registry/entries.ts";
+import { exportFormats } from "../../group/backups/export-frames.ts";
+import { type Target, within } from "../../group/base/target.ts";
+import type { Env } from "../../support/settings/env.ts";
+import { clientOf } from "../../group/client/binding-clients.ts";
+import { plainGroupOf } from "../../replicated/calls/object-names.ts";
+import type { BackupKind } from "./backup-kind.ts";
+import { classKind } from "./class-kind.ts";
+import { machineKind } from "./machine-kind.ts";
+
+/** An `absent` object has backups of another deployment, and does not exist in this one. */
+export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
+
+export interface FoundObject extends ListedObject {
+  /** The object's backups from all deployments, the newest first. */
+  readonly backups: readonly ObjectBackup[];
+  /** The ids of the registries of earlier deployments. */
+  readonly predecessors: readonly string[];
+  readonly kind: BackupKind;
+}
+
+/** The classes that have objects or backups, or that the plan names. */
+export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
+  const known = boundClasses(env).map(async (one) =>
+    plansClass(env, one.name) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
+  );
+  return (await Promise.all(known)).flat();
+}
+
+export async function findClass(env: Env, name: string): Promise<ObjectClass> {
+  const missing = missingForObjects(env);
+  if (missing !== null) throw new ApiError("misconfigured", `The list and the backups of objects need ${missing}.`);
+  const found = boundClasses(env).find((one) => one.name === name);
+  if (found !== undefined) return found;
+  const names = (await knownClasses(env)).map((one) => one.name).join(", ") || "none";
+  throw new ApiError("not_found", `No such class. Use the name of its binding. This Worker has: ${names}.`);
+}
+
+/** Includes the objects that an earlier deployment has backed up, so that an operator can restore them. */
+export async function listObjects(
+  found: ObjectClass,
+  limit: number,
+  prefix?: string,
+  after?: string,
+): Promise<{ readonly objects: readonly ListedObject[]; readonly next: string | null }> {
+  const merged = new Map<string, ListedObject>(await found.registry.entries(limit + 1, prefix, after));
+  for (const { position, entry } of await earlierObjects(found, limit + 1, prefix, after)) {
+    if (!merged.has(position)) merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
+  }
+  const page = [...merged].toSorted(([one], [other]) => (one < other ? -1 : 1));
+  const objects = page.slice(0, limit).map(([, object]) => object);
+  return {
+    objects: objects.filter(isListed),
+    next: page.length > limit ? (page[limit - 1]?.[0] ?? null) : null,
+  };
+}
+
+/**
+ * Whether a list shows this entry. If an ordinary Durable Object is first called by its id, its data moves into a
+ * replicated object that is named after that id. The data moves again once a caller uses the object's name. That leaves
+ * an entry without data under the id, which is hidden.
+ */
+function isListed({ group, name, state, lastBackup }: ListedObject): boolean {
+  const isVacatedId = state === "moved" && /^[\da-f]{64}$/.test(name ?? group);
+  return lastBackup !== undefined || (state !== "absent" && !isVacatedId);
+}
+
+/** Throws `not_found` for an object that neither exists nor has a backup. */
+export async function findObject(found: ObjectClass, target: Target, givenName?: string): Promise<FoundObject> {
+  const [{ registry }, { group }] = [found, target];
+  const [entry, relatives] = await Promise.all([registry.entry(group), relativesOf(found)]);
+  const registries = [registry, ...relatives.map((one) => one.registry)];
+  const backups = (await Promise.all(registries.map((one) => one.backups(group))))
+    .flat()
+    .toSorted((one, other) => other.timeMs - one.timeMs);
+  // An object may exist without having registered yet, so we ask it. But we do so only if the class is known to be
+  // replicated, because an ordinary Durable Object would take that probe for a request.
+  const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
+  const kind = entry === undefined && mayExist ? await findKind(registries, group) : kindOf(entry);
+  const state = entry?.state ?? (mayExist ? await askState(kind, target) : "absent");
+  if (state === "absent" && backups.length === 0) {
+    throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
+  }
+  let name = givenName ?? plainGroupOf(group) ?? entry?.name ?? null;
+  for (const relative of relatives) name ??= (await relative.registry.entry(group))?.name ?? null;
+  const predecessors = relatives.filter(({ isEarlier }) => isEarlier).map((one) => one.registry.id);
+  const lastBackup =
+    backups.find((one) => one.registry === registry.id) ?? backups.find((one) => predecessors.includes(one.registry));
+  return { group, name, state, backups, predecessors, kind, ...(lastBackup && { lastBackup }) };
+}
+
+export function kindOf(entry: ObjectEntry | undefined): BackupKind {
+  return entry?.isMachine === true ? machineKind : classKind;
+}
+
+/** Returns the kind of a group whose entry may be missing, as in a new deployment, or after the bucket has lost keys. */
+export async function findKind(registries: readonly Registry[], group: string): Promise<BackupKind> {
+  for (const registry of registries) {
+    const [first] = await registry.entries(1);
+    // A list shows no kind if the metadata was dropped.
+    const entry = first && (await registry.entry(first[1].group));
+    if (entry !== undefined) return kindOf(entry);
+    const [backup] = await registry.backups(group, 1);
+    if (backup === undefined) continue;
+    const start = await callBucket(async () => {
+      const file = await registry.bucket.get(registry.backupKey(group, backup), { range: { offset: 0, length: 1 } });
+      return await file?.arrayBuffer();
+    });
+    if (start !== undefined) return new Uint8Array(start)[0] === exportFormats.machine ? machineKind : classKind;
+  }
+  return classKind;
+}
+
+/**
+ * Asks the object for its state. If its group exists but has no leader, it counts as present, because an operator then
+ * needs to see its nodes.
+ */
+async function askState(kind: BackupKind, target: Target): Promise<ListedObject["state"]> {
+  if (!(await clientOf(target).exists(target))) return "absent";
+  const backupStatus = await kind.status(within(target, 2 * maxStatusMs)).catch(returning());
+  return backupStatus instanceof ApiError ? "present" : backupStatus.state;
+}
+
+/** Returns the last backup of an earlier deployment, if the object has begun again in this one without such a backup. */
+export async function unrestoredBackup(
+  { registry }: ObjectClass,
+  { group, state, backups, predecessors }: FoundObject,
+): Promise<ObjectBackup | null> {
+  const last = backups.find((one) => predecessors.includes(one.registry) && one.reason !== "before_restore");
+  return last === undefined || state === "absent" || (await registry.hasInherited(group)) ? null : last;
+}

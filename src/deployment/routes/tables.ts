@@ -1,0 +1,109 @@
+/** `/tables`, `/rows` and `/dump`: an operator's view of the data of an object or a state machine. */
+
+import { memoryOf } from "../../api/body/request-memory.ts";
+import type { RouteCall } from "../../api/group-request.ts";
+import { pageLimit, type Parameters, refuseParameter } from "../../api/parameters.ts";
+import { parseCount } from "../../api/parse.ts";
+import { jsonResponse } from "../../api/respond.ts";
+import { plainResource, streamResource } from "../../api/routes/resource.ts";
+import { decodeHex } from "../../support/bytes/hex.ts";
+import { ApiError, withPeriod } from "../../group/base/errors.ts";
+import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";
+import { thrownText } from "../../replicated/base/thrown-text.ts";
+import { valuesTable } from "../../replicated/tables/stored-values.ts";
+import { folded } from "../../support/sql/tokens.ts";
+import { addressBoundGroup, type AnyGroupRequest, anyGroupRequest } from "../lookup/any-group.ts";
+import { type DumpPart, sqlDump } from "../tables/dump/sql-dump.ts";
+import { storedJson } from "../tables/dump/stored-json.ts";
+import { liveParts } from "../tables/live-parts.ts";
+import { TableSource } from "../tables/table-source.ts";
+
+/** `TableSource` checks that the group exists. */
+const unstarted =
+  (handle: (group: AnyGroupRequest) => Promise<Response>) =>
+  async (call: RouteCall): Promise<Response> =>
+    await handle(await anyGroupRequest(call, addressBoundGroup));
+
+export const tableRoutes = [
+  plainResource("/tables", { GET: unstarted(showTables) }),
+  plainResource("/rows", { GET: unstarted(showRows) }),
+  streamResource("/dump", unstarted(dump)),
+];
+
+const maxPageRows = 1000;
+const defaultValueBytes = 1024;
+const maxValueBytes = 65_536;
+/** The memory of a dump: an answer of a node, and the text for one of its pages. */
+const dumpBytes = 12 * 1024 * 1024;
+
+async function showTables(group: AnyGroupRequest): Promise<Response> {
+  const source = await TableSource.choose(group, group.parameters.text("node"));
+  const { index, warning, value: tables } = await source.read({ step: "list" });
+  return jsonResponse(
+    200,
+    { group: group.name, node: source.choice.node, index, warning, nodes: source.choice.members, tables },
+    undefined,
+  );
+}
+
+async function showRows(group: AnyGroupRequest): Promise<Response> {
+  const { parameters } = group;
+  const table = parameters.text("table") ?? refuseParameter("table", "is required");
+  const rule = `must be an integer from 1 to ${maxValueBytes}`;
+  const valueBytes = parameters.number("value_bytes", parseCount, 1, maxValueBytes, rule) ?? defaultValueBytes;
+  const hasValues = folded(table) === valuesTable;
+  const request = {
+    step: "page",
+    table,
+    filter: filterOf(parameters, hasValues),
+    after: parameters.text("after"),
+    limit: pageLimit(parameters, maxPageRows),
+    // Only a whole stored value can be decoded.
+    valueBytes: hasValues ? maxValueBytes : valueBytes,
+  } as const;
+  const source = await TableSource.choose(group, parameters.text("node"));
+  const { index, warning, value: page } = await source.read(request);
+  const rows = hasValues ? page.rows.map((row) => row.map((cell) => readable(cell, valueBytes))) : page.rows;
+  return jsonResponse(200, { group: group.name, node: source.choice.node, index, warning, ...page, rows }, undefined);
+}
+
+function filterOf(parameters: Parameters, hasValues: boolean): RowFilter | undefined {
+  const [column, value] = [parameters.text("column"), parameters.text("value")];
+  const operator = parameters.choice("operator", operators);
+  if (column === undefined && value === undefined && operator === undefined) return undefined;
+  if (column === undefined || value === undefined) refuseParameter("A filter", "needs both column and value");
+  if (hasValues && folded(column) === "value" && operator !== "~") {
+    refuseParameter("operator", "must be ~ for stored values, which are encoded. It finds the texts in them");
+  }
+  return { column, operator: operator ?? "=", value };
+}
+
+/** Replaces the bytes of a stored value by its JSON. */
+function readable(cell: Cell, maxBytes: number): Cell {
+  if (typeof cell !== "object" || cell?.type !== "blob") return cell;
+  const { text: hex, size_bytes: bytes = hex.length / 2 } = cell;
+  const json = cell.size_bytes === undefined ? storedJson(decodeHex(hex), 16 * maxValueBytes) : null;
+  if (json === null) return bytes > maxBytes ? { ...cell, text: hex.slice(0, 2 * maxBytes), size_bytes: bytes } : cell;
+  // JSON can be much longer than the encoding, by which the node has bounded the page.
+  const length = Math.min(maxBytes, Math.max(defaultValueBytes, 4 * bytes));
+  return {
+    type: "stored",
+    text: json.slice(0, length).toWellFormed(),
+    ...(json.length > length && { size_bytes: bytes }),
+  };
+}
+
+function dump(group: AnyGroupRequest): Promise<Response> {
+  return dumpResponse(group.request, `Dump of ${group.name}`, liveParts(group, group.parameters.text("node")));
+}
+
+export async function dumpResponse(request: Request, title: string, parts: AsyncIterable<DumpPart>): Promise<Response> {
+  await Object.assign(memoryOf(request), { use: "exports" }).reserve(dumpBytes);
+  const stream = await sqlDump(title, parts).catch((error: unknown) => {
+    if (error instanceof ApiError) throw error;
+    throw new ApiError("read_failed", withPeriod(`The dump has failed: ${thrownText(error)}`));
+  });
+  // A browser must not take the text of users for a page.
+  const type = { "content-type": "application/sql; charset=utf-8", "x-content-type-options": "nosniff" };
+  return new Response(stream, { headers: { ...type, "cache-control": "no-store" } });
+}
