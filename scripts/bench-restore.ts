@@ -10,7 +10,7 @@ import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
-import { exportFormat, ExportWriter } from "../src/backup/format/export-writer.ts";
+import { exportFormat, ExportWriter } from "../src/store/backup/format/export-writer.ts";
 import { encodeBase64 } from "../src/support/bytes/base64.ts";
 import { encodeText } from "../src/support/bytes/records.ts";
 import { connect } from "../src/client/index.ts";

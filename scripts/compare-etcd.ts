@@ -1,8 +1,8 @@
 /** Sends the same random calls to a real etcd and to this store, until a response differs. */
 
 import { parseArgs } from "node:util";
-import { compareWithEtcd } from "../test/etcd/compare/compare.ts";
-import { hint, isInstalled, startEtcd } from "../test/etcd/compare/etcd-server.ts";
+import { compareWithEtcd } from "../test/store/etcd/compare/compare.ts";
+import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 const { values } = parseArgs({

@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { record, type Recorded, replay } from "../test/conformance/api-replay.ts";
 import { apiRequests } from "../test/conformance/api-requests.ts";
 import type { Variables } from "../test/conformance/expectation.ts";
-import { hint, isInstalled, startEtcd } from "../test/etcd/compare/etcd-server.ts";
+import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
 import { formatTally } from "./lib/tally.ts";

@@ -3,8 +3,8 @@
 import { createApp } from "./deployment/app.ts";
 import { scheduled } from "./deployment/scheduled.ts";
 
-export { KvNamespace } from "./binding/kv-namespace.ts";
-export { Raft } from "./binding/entrypoint.ts";
-export { KeyValueNode } from "./kv-node.ts";
+export { KvNamespace } from "./store/binding/kv-namespace.ts";
+export { Raft } from "./store/binding/entrypoint.ts";
+export { KeyValueNode } from "./store/node.ts";
 
 export default Object.assign(createApp(), { scheduled });

@@ -37,7 +37,7 @@ const usesBinding = `
 test.each([
   [
     "only the binding",
-    ["src/etcd/", "src/backup/", "src/replicated/", "src/api/openapi/", "node_modules/jose/"],
+    ["src/store/etcd/", "src/store/backup/", "src/replicated/", "src/store/http/openapi/", "node_modules/jose/"],
     usesBinding,
   ],
 ])("a Worker that uses %s bundles nothing of %j", async (_, unused, worker) => {
@@ -65,7 +65,7 @@ test("the OpenAPI document is not built while the script loads", () => {
 test("no module of the package is wrapped for a dynamic import, except the one that names jose's parts", () => {
   const { script } = all;
   const wrapped = Array.from(script.matchAll(/__esm\(\{\s*"(src\/[^"]*)"/g), ([, path]) => path);
-  expect(wrapped).toEqual(["src/api/auth/jose.ts"]);
+  expect(wrapped).toEqual(["src/store/http/auth/jose.ts"]);
 });
 
 test("the app adds one route for each path, whatever its methods", () => {

@@ -4,7 +4,7 @@ import { encodeHex } from "../../src/support/bytes/hex.ts";
 import { sha256 } from "../../src/support/bytes/digest.ts";
 import { Replicated, replicas } from "../../src/index.ts";
 
-export { KeyValueNode } from "../../src/kv-node.ts";
+export { KeyValueNode } from "../../src/store/node.ts";
 
 type Item = { id: number; count: number; picture: string };
 

@@ -2,7 +2,7 @@
 
 import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
+import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
 import { deliver, deliveryPath, nodeOf } from "../../test/chaos/routed-namespace.ts";
 
 interface ProcessEnv extends Env {

@@ -9,7 +9,7 @@ import { Etcd3 } from "etcd3";
 import { grpcMethods } from "../../src/cli/grpc/methods.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "../../src/cli/grpc/transcode.ts";
 import { Buffer } from "../../test/cli/grpc/node-buffer.ts";
-import { type EtcdServer, hint, isInstalled, startEtcd } from "../../test/etcd/compare/etcd-server.ts";
+import { type EtcdServer, hint, isInstalled, startEtcd } from "../../test/store/etcd/compare/etcd-server.ts";
 import { Etcdctl, etcdctlSuite } from "./etcdctl.ts";
 import type { Suite } from "./suite.ts";
 

@@ -1,7 +1,7 @@
 /** The shipped Worker with nodes that count their requests, calls and alarms. */
 
 import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
+import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
 import { type Activity, activityPath, sumOf } from "./activity.ts";
 
 export { default, KvNamespace, Raft } from "../../src/worker.ts";

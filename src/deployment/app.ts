@@ -6,37 +6,37 @@
  */
 
 import type { Hono } from "hono";
-import { type ApiEnvironment, keepAliveOf } from "../api/group-request.ts";
-import { Authorizer, bearerOf } from "../api/auth/auth.ts";
-import { baseApp, guardRoutes, respondTo } from "../api/base-app.ts";
-import { storeRoutes } from "../api/routes/store.ts";
+import { type ApiEnvironment, keepAliveOf } from "../store/http/group-request.ts";
+import { Authorizer, bearerOf } from "../store/http/auth/auth.ts";
+import { baseApp, guardRoutes, respondTo } from "../store/http/base-app.ts";
+import { storeRoutes } from "../store/http/routes/store.ts";
 import { deploymentRoutes } from "./routes/overview.ts";
 import { reportRoutes } from "./routes/report.ts";
-import { addResources, groupBases } from "../api/routes/resource.ts";
+import { addResources, groupBases } from "../store/http/routes/resource.ts";
 import { rootRoutes } from "./routes/root.ts";
 import { ClusterClient } from "../group/client/cluster-client.ts";
 import { ApiError } from "../group/base/errors.ts";
-import { GroupRegistrar } from "../cluster/system/groups/registrar.ts";
-import { archiveRoutes } from "../backup/routes/archive-routes.ts";
-import { backupRoutes } from "../backup/routes/transfer-routes.ts";
-import { scratchRoutes } from "../backup/routes/scratch-routes.ts";
-import { etcdRoutes } from "../etcd/routes.ts";
+import { GroupRegistrar } from "../store/service/system/groups/registrar.ts";
+import { archiveRoutes } from "../store/backup/routes/archive-routes.ts";
+import { backupRoutes } from "../store/backup/routes/transfer-routes.ts";
+import { scratchRoutes } from "../store/backup/routes/scratch-routes.ts";
+import { etcdRoutes } from "../store/etcd/routes.ts";
 import { consoleRoutes } from "./routes/console.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
-import { diagnosisRoutes } from "../api/routes/diagnosis.ts";
-import { groupRoutes } from "../api/routes/groups.ts";
+import { diagnosisRoutes } from "../store/http/routes/diagnosis.ts";
+import { groupRoutes } from "../store/http/routes/groups.ts";
 import { memberRoutes } from "./routes/members.ts";
-import { forgetChangedTokens, tokenRoutes, usageRoutes } from "../api/routes/tokens.ts";
+import { forgetChangedTokens, tokenRoutes, usageRoutes } from "../store/http/routes/tokens.ts";
 import { hasStore } from "../support/settings/env.ts";
 import { livenessRoutes, probeRoutes } from "./routes/probes.ts";
 import { objectRoutes } from "./routes/objects.ts";
 import { tableRoutes } from "./routes/tables.ts";
-import { misplacedPath, noSuchPath } from "../api/known-messages.ts";
+import { misplacedPath, noSuchPath } from "../store/http/known-messages.ts";
 
-export { finishDeletions } from "../cluster/system/groups/deletion.ts";
+export { finishDeletions } from "../store/service/system/groups/deletion.ts";
 export { announceHealth } from "./health/alerts.ts";
 export { runsStore } from "./lookup/bindings.ts";
-export { registerUnlisted } from "../cluster/system/groups/registrar.ts";
+export { registerUnlisted } from "../store/service/system/groups/registrar.ts";
 
 /**
  * Returns the Hono app that serves the HTTP API. Create one for each isolate, because it remembers the leaders and

@@ -1,6 +1,6 @@
 /** Serves the HTTP API below a path of an application's own Worker. */
 
-import { type ConsoleFiles, enterMount } from "../api/mount-point.ts";
+import { type ConsoleFiles, enterMount } from "../store/http/mount-point.ts";
 import { createApp } from "./app.ts";
 
 export interface MountOptions {

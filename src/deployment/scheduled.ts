@@ -1,7 +1,7 @@
 /** Handles the cron triggers of a Worker that has the store, replicated classes or state machines. */
 
 import { announceHealth, finishDeletions, registerUnlisted, runsStore } from "./app.ts";
-import { runBackups as runGroupBackups } from "../backup/archive/schedule.ts";
+import { runBackups as runGroupBackups } from "../store/backup/archive/schedule.ts";
 import type { Env } from "../support/settings/env.ts";
 import { runObjectBackups } from "./object-backups/schedule.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import type { Env } from "../support/settings/env.ts";
-import type { KeyValueNode } from "../kv-node.ts";
+import type { KeyValueNode } from "../store/node.ts";
 import { ReplicatedObject, runningNode } from "../node/replicated-object.ts";
 import { ClassObject } from "../replicated/class-object.ts";
 import { Replicated } from "../replicated/replicated.ts";

@@ -1,6 +1,6 @@
 /** Describes a local cluster for the terminal. */
 
-import { readJwtSettings } from "../api/auth/jwt.ts";
+import { readJwtSettings } from "../store/http/auth/jwt.ts";
 import { outdatedProfile, settingWarnings, unsafeProfile } from "../deployment/health/setting-warnings.ts";
 import { isObject } from "../support/json/json.ts";
 import type { ClusterStatus } from "./cluster-status.ts";

@@ -6,7 +6,7 @@ import { Connection } from "../../src/cli/connection.ts";
 import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import type { EntriesOptions } from "../../src/cli/store.ts";
 import { connect, type Fetch, RaftAdmin, type RaftClient, type Span } from "../../src/client/index.ts";
-import { maxKeyBytes } from "../../src/kv/limits.ts";
+import { maxKeyBytes } from "../../src/store/model/limits.ts";
 import { TestWorker } from "../group/test-worker.ts";
 
 afterEach(() => vi.unstubAllGlobals());

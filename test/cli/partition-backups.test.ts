@@ -4,15 +4,15 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { Interface } from "node:readline/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { runBackups } from "../../src/backup/archive/schedule.ts";
-import { Restore } from "../../src/backup/restore/restore.ts";
+import { runBackups } from "../../src/store/backup/archive/schedule.ts";
+import { Restore } from "../../src/store/backup/restore/restore.ts";
 import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { connect, RaftAdmin, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { ApiError } from "../../src/group/base/errors.ts";
-import { BackupClient } from "../backup/backup-client.ts";
-import { fakeBucket } from "../backup/fake-bucket.ts";
+import { BackupClient } from "../store/backup/backup-client.ts";
+import { fakeBucket } from "../store/backup/fake-bucket.ts";
 import { FakeNamespace } from "../group/fake-namespace.ts";
 
 const url = "http://localhost";

@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { TestClient } from "../api/client.ts";
+import { TestClient } from "../store/http/client.ts";
 
 const token = "token-of-the-deployment-0123456789abcdef";
 const repairing = { RAFT_REPAIR: { spareRegions: ["wnam"] } };

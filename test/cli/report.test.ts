@@ -7,7 +7,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { RaftAdmin } from "../../src/client/index.ts";
-import { TestClient } from "../api/client.ts";
+import { TestClient } from "../store/http/client.ts";
 
 const token = "private-token-of-the-deployment-0123456789";
 const settings = {

@@ -6,10 +6,10 @@
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { Raft } from "../../src/binding/entrypoint.ts";
+import { Raft } from "../../src/store/binding/entrypoint.ts";
 import * as client from "../../src/client/index.ts";
 import { connectOptions } from "../../src/client/transport/connect-options.ts";
-import { fakeBucket } from "../backup/fake-bucket.ts";
+import { fakeBucket } from "../store/backup/fake-bucket.ts";
 import { FakeNamespace } from "../group/fake-namespace.ts";
 import { TestWorker } from "../group/test-worker.ts";
 import { loadClient } from "../released/nodes.ts";

@@ -2,7 +2,7 @@
 
 import type { WorkerEntrypoint } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import type { Raft } from "../../src/binding/entrypoint.ts";
+import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 
 type Method = Exclude<keyof Raft, keyof WorkerEntrypoint>;

@@ -1,6 +1,6 @@
 /** The fuzz target for etcd's JSON gateway. */
 
-import { methods } from "../../src/etcd/methods.ts";
+import { methods } from "../../src/store/etcd/methods.ts";
 import type { Outcome } from "./fuzz-target.ts";
 import { unfitForClients } from "./documented-errors.ts";
 import { type Answer, httpTarget } from "./http-target.ts";

@@ -5,8 +5,8 @@ import type { Frame } from "../../src/node/transport/frame.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { ConfigurationChange, Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
-import { encodeCommand } from "../../src/kv/command-codec.ts";
-import { putOperation } from "../../src/kv/operations.ts";
+import { encodeCommand } from "../../src/store/model/command-codec.ts";
+import { putOperation } from "../../src/store/model/operations.ts";
 
 /** The node's actual state, which a valid frame refers to. */
 export interface Truth {

@@ -13,7 +13,7 @@ import {
   type PageAnswer,
 } from "../../src/node/transport/snapshot-page.ts";
 import type { InstallSnapshot, Message } from "../../src/raft/message.ts";
-import { StoreApp } from "../api/store-client.ts";
+import { StoreApp } from "../store/http/store-client.ts";
 import { frameOf } from "./frame-sketch.ts";
 import { SingleNode } from "./single-node.ts";
 import { snapshot } from "./snapshot-source.ts";

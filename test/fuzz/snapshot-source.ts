@@ -1,9 +1,9 @@
 /** A snapshot of the key-value store in many small pages, as a leader sends it. */
 
-import { encodeCommand } from "../../src/kv/command-codec.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
-import type { CommandBody } from "../../src/kv/model.ts";
-import { putOperation } from "../../src/kv/operations.ts";
+import { encodeCommand } from "../../src/store/model/command-codec.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
+import type { CommandBody } from "../../src/store/model/model.ts";
+import { putOperation } from "../../src/store/model/operations.ts";
 import { addPage, emptyChecksum } from "../../src/node/transport/snapshot-page.ts";
 import type { Page } from "../../src/node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";

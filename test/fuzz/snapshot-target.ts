@@ -10,7 +10,7 @@ import {
   type PartResult,
   type SnapshotPage,
 } from "../../src/node/transport/snapshot-page.ts";
-import { storeTables } from "../../src/kv/store/schema.ts";
+import { storeTables } from "../../src/store/machine/schema.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { InstallSnapshot } from "../../src/raft/message.ts";

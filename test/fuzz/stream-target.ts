@@ -1,7 +1,7 @@
 /** The fuzz target for streams of commands: damaged messages to the leader of a group that must keep serving. */
 
 import * as fc from "fast-check";
-import { StreamReader } from "../../src/api/streamed-commands.ts";
+import { StreamReader } from "../../src/store/http/streamed-commands.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
 import type { Node } from "../../src/node/node.ts";
 import { changeJson, jsonChange } from "./change-json.ts";

@@ -1,7 +1,7 @@
 /** Hashes the tables of the key-value store. */
 
 import { createHash } from "node:crypto";
-import { storeTables } from "../../src/kv/store/schema.ts";
+import { storeTables } from "../../src/store/machine/schema.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 
 export function hashTables(sql: Sql): string {

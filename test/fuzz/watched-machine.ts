@@ -1,9 +1,9 @@
 /** A key-value store that reports which commands changed its state. */
 
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
-import { decodeCommand } from "../../src/kv/command-codec.ts";
+import { decodeCommand } from "../../src/store/model/command-codec.ts";
 import { VirtualRequest } from "../system/http.ts";
 
 const writing = /^\s*(?:INSERT|UPDATE|DELETE|REPLACE)\b/i;

@@ -1,12 +1,12 @@
 /** An error states its cause, and each door adds its own advice. */
 
 import { expect, test } from "vitest";
-import { httpAdvice } from "../../src/api/advice.ts";
-import { bindingAdvice } from "../../src/binding/failure.ts";
+import { httpAdvice } from "../../src/store/http/advice.ts";
+import { bindingAdvice } from "../../src/store/binding/failure.ts";
 import { advising, ApiError } from "../../src/group/base/errors.ts";
 import { lastError } from "../../src/group/routing/refusals.ts";
 import { leaderError } from "../../src/group/routing/retry-loop.ts";
-import { statusOf } from "../../src/etcd/status.ts";
+import { statusOf } from "../../src/store/etcd/status.ts";
 import { internalPath, type RefusalCode } from "../../src/node/protocol/calls.ts";
 import { readTree } from "../support/source-tree.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { decodeParts } from "../../src/support/bytes/parts.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
 import { Pacer, type PacerClock } from "../../src/node/streams/pacer.ts";

@@ -6,7 +6,7 @@ import { errors, platformError } from "../../src/emulator/network/rules.ts";
 import { refuse } from "../../src/node/base/answers.ts";
 import { failedRead } from "../../src/node/base/refusals.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
-import { TestClient } from "../api/client.ts";
+import { TestClient } from "../store/http/client.ts";
 
 let logged: string[] = [];
 beforeEach(() => {

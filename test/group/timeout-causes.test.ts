@@ -5,7 +5,7 @@ import { connect, type RaftClient } from "../../src/client/index.ts";
 import { lostResult, notProposed } from "../../src/node/base/refusals.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../src/node/protocol/calls.ts";
 import { pause } from "../../src/support/time/time.ts";
-import { TestClient } from "../api/client.ts";
+import { TestClient } from "../store/http/client.ts";
 import { on, positionHeaders } from "./faults.ts";
 import { elapse, useVirtualTime } from "./virtual-time.ts";
 

@@ -2,10 +2,14 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-export const folder = "kv";
+export const folder = "store/model";
 
-const [tables, usage, stored] = ["store/mvcc/key-tables", "store/space/usage", "store/space/stored-usages"];
-const [conversion, ids] = ["kv/slow/conversion", "kv/store/lease/lease-ids"];
+const [tables, usage, stored] = [
+  "../machine/mvcc/key-tables",
+  "../machine/space/usage",
+  "../machine/space/stored-usages",
+];
+const [conversion, ids] = ["store/machine/slow/conversion", "store/machine/lease/lease-ids"];
 const upgrades = "world/upgrades/conversion";
 const agree = "wherever the rules change";
 
@@ -27,21 +31,27 @@ export const guards: Readonly<Record<string, Guard>> = {
   "past reads find recent deletions": [tables, "h.position >= ", "h.position > ", conversion, agree],
   "steps of the conversion": [tables, "next = position;", "", conversion, "bounded steps"],
   "limits during the conversion": [
-    "store/mvcc/key-index",
+    "../machine/mvcc/key-index",
     "this.tables.isMixed",
     "!this.tables.isApart",
     conversion,
     "until they have moved",
   ],
   "stopped conversion after a start": [tables, "row?.is_stopped === 1", "false", conversion, "short of space"],
-  "conversion waits for sizes": ["machine", "&& this.knowsAllSizes());", "&& true);", upgrades, "away at first"],
-  "timers need their cause": ["machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
+  "conversion waits for sizes": [
+    "../machine/machine",
+    "&& this.knowsAllSizes());",
+    "&& true);",
+    upgrades,
+    "away at first",
+  ],
+  "timers need their cause": ["../machine/machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
   "usages wait for the format": [usage, "!this.index.tables.isApart || !(", "!(", conversion, "write nothing"],
   "usages before a compaction": [stored, " || meta.forgottenPosition > position", "", conversion, "counts no key"],
   "usages after a large deletion": [usage, "this.isOutdated ||= ", "", conversion, "counts no key"],
-  "ids after a raise": ["store/schema", "if (withLeases) ", "", ids, "share no lease id"],
+  "ids after a raise": ["../machine/schema", "if (withLeases) ", "", ids, "share no lease id"],
   "prediction of the first id": [
-    "machine",
+    "../machine/machine",
     "(this.beginsConversion(rules) && hasTtl(command))",
     "false",
     ids,

@@ -2,19 +2,25 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const call = "cluster/coordination/rate-limit";
-const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
-const read = "cluster/coordination/stored-window";
-const [scenes, model, deploys] = ["world/client/limits", "kv/slow/model", "world/upgrades/mixed-workers"];
+const call = "store/service/coordination/rate-limit";
+const [memory, command] = ["store/service/coordination/full-windows", "store/machine/rate-limits"];
+const read = "store/service/coordination/stored-window";
+const [scenes, model, deploys] = ["world/client/limits", "store/machine/slow/model", "world/upgrades/mixed-workers"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],
   "last end of a slice": [command, "merged.at(-1)", "merged.at(0)", scenes, "one slice"],
   "renewed lease": [command, "lease.expiresAtMs >= nowMs + windowMs", "true", scenes, "first lease"],
   "absorbed slices": [command, "[put, ...absorbed]", "[put]", deploys, "sliding limit"],
-  "command waits for its rules": ["kv/capabilities", 'kind: "rateLimits"', "kind: original", "kv/capabilities", ""],
-  "derived past lease": ["kv/store/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
-  "recorded end": ["kv/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
+  "command waits for its rules": [
+    "store/model/capabilities",
+    'kind: "rateLimits"',
+    "kind: original",
+    "store/model/capabilities",
+    "",
+  ],
+  "derived past lease": ["store/machine/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
+  "recorded end": ["store/model/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
   "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
   "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "counted by a transaction"],
   "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],

@@ -28,7 +28,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "closes a socket",
   ],
   "live socket stays": ["replicated/class-object", "areObjectsClosed(this.env)", "false", file, "closes a socket"],
-  "socket of the store stays": ["kv-node", "isInMaintenance(this.env)", "false", file, "the store closes"],
+  "socket of the store stays": ["store/node", "isInMaintenance(this.env)", "false", file, "the store closes"],
   "late caller writes": ["replicated/machine/closed-calls", "isClosed?.() !== true", "true", file, "refuses a caller"],
   "refusal uses up retries": [code, "isMaintenanceRefusal(error)", "false", file, "no retries"],
   "last retry is used up": [code, "this.host.isStoreClosed", "false", file, "last retry"],

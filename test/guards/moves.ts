@@ -3,20 +3,20 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [moves, rollbacks] = ["world/moves/moves", "world/moves/rollbacks"];
-const [repetition, unfinished] = ["backup/restore/repetition", "world/moves/unfinished"];
-const [execute, undone] = ["backup/restore/execute", "kv/store/idempotency/undone-writes"];
+const [repetition, unfinished] = ["store/backup/restore/repetition", "world/moves/unfinished"];
+const [execute, undone] = ["store/backup/restore/execute", "store/machine/idempotency/undone-writes"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "target in use is not raised": [execute, "succeeds || raisedTo > status.revision", "succeeds", moves, "by bucket"],
   "file raises too late": [
-    "backup/import/export-succession",
+    "store/backup/import/export-succession",
     'origin === "foreign" && hasBackup !== undefined',
     "false",
     moves,
     "by file",
   ],
   "watch misses deletions": [
-    "kv/watch/watch-hub",
+    "store/machine/watch/watch-hub",
     "isResumed ? undefined : firstOwn",
     "true ? undefined : firstOwn",
     moves,
@@ -30,7 +30,13 @@ export const guards: Readonly<Record<string, Guard>> = {
     moves,
     "to json",
   ],
-  "retry reports an undone write": ["kv/machine", 'recordsIn(this.marks?.(), "rollback")', "[]", rollbacks, "retry"],
+  "retry reports an undone write": [
+    "store/machine/machine",
+    'recordsIn(this.marks?.(), "rollback")',
+    "[]",
+    rollbacks,
+    "retry",
+  ],
   "rollback fails a neighbour's retry": [undone, "if (!isCovered) return false;", "", rollbacks, "retry"],
   "unfinished restore is not named": [
     "deployment/health/backup-age",
@@ -41,35 +47,35 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "repetition takes a part": [repetition, "begun === null ||", "true ||", rollbacks, "for weeks"],
   "source of an unfinished restore expires": [
-    "backup/archive/schedule",
+    "store/backup/archive/schedule",
     "hasState(backup, state)",
     "false",
     rollbacks,
     "for weeks",
   ],
   "changed value is not reported": [
-    "backup/restore/source-changes",
+    "store/backup/restore/source-changes",
     "next.modRevision > from",
     "false",
     moves,
     "source has changed",
   ],
   "deleted key is not reported": [
-    "backup/restore/source-changes",
+    "store/backup/restore/source-changes",
     "else gone.push(item);",
     "",
     moves,
     "source has changed",
   ],
   "expiry is reported": [
-    "backup/restore/source-changes",
+    "store/backup/restore/source-changes",
     "await hasEndedEarly(ask, gone, from)",
     "gone.length > 0",
     moves,
     "source has changed",
   ],
   "write to private keys is no second state": [
-    "backup/restore/plan",
+    "store/backup/restore/plan",
     "if (from.group === into.group) await refuseTwoStates(request, unfinished, archive, moment);",
     `const { pagesOf } = await import("../export/export.ts");
     const { value: items } = await pagesOf(store, new Uint8Array(0), {}).next();
@@ -78,11 +84,17 @@ export const guards: Readonly<Record<string, Guard>> = {
     unfinished,
     "private keys alone",
   ],
-  "failed repetition ends its restore": ["backup/restore/progress", " || isRepeated", "", unfinished, "fails before"],
+  "failed repetition ends its restore": [
+    "store/backup/restore/progress",
+    " || isRepeated",
+    "",
+    unfinished,
+    "fails before",
+  ],
   "advice leaves out the prefix": [repetition, "only: escaped(only),", "", unfinished, "a neighbour's write"],
   "advice has the options of another restore": [repetition, "textOf(begun,", "textOf(request,", unfinished, "named"],
   "refused restore decides later": [
-    "backup/restore/progress",
+    "store/backup/restore/progress",
     "?.mayHaveEffect !== false",
     " !== null",
     rollbacks,
@@ -95,8 +107,14 @@ export const guards: Readonly<Record<string, Guard>> = {
     rollbacks,
     "at once",
   ],
-  "groups share a full window": ["cluster/coordination/full-windows", `\`\${group} `, "`", moves, "full in one group"],
-  "percent sign is not escaped": ["kv/private-keys", "/[%/]/g", "/[/]/g", moves, "percent sign"],
+  "groups share a full window": [
+    "store/service/coordination/full-windows",
+    `\`\${group} `,
+    "`",
+    moves,
+    "full in one group",
+  ],
+  "percent sign is not escaped": ["store/model/private-keys", "/[%/]/g", "/[/]/g", moves, "percent sign"],
   "range from another prefix is not undone": [
     undone,
     " || range.to > prefixEnd(range.from.slice(0, length))",

@@ -2,12 +2,16 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
-const acquire = "cluster/coordination/acquire";
-const [scenes, requests, locks] = ["world/coordination/places", "world/coordination/place-requests", "api/slow/locks"];
+const [place, queue] = ["store/service/coordination/place", "store/service/coordination/wait-queue"];
+const acquire = "store/service/coordination/acquire";
+const [scenes, requests, locks] = [
+  "world/coordination/places",
+  "world/coordination/place-requests",
+  "store/http/slow/locks",
+];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
+  "admitted waiter stays": ["store/machine/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
   "first waiter stays": [queue, "operand: token - 1", "operand: token", requests, "at its deadline"],
   "one command gives up": [queue, 'action: "giveUp"', 'action: "renew"', requests, "refused caller"],
   "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "a waiter of withLock"],

@@ -2,11 +2,19 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [puts, ring] = ["kv/store/sure-puts", "kv/store/idempotency/idempotency-table"];
-const [keys, applier, proposals] = ["kv/store/idempotency/deduplicator", "node/turn/applier", "node/turn/proposals"];
-const [rows, batches, scenes] = ["kv/store/sure-puts", "node/turn/group-commit", "world/store/busy-puts"];
-const [runs, lines] = ["kv/store/idempotency/key-runs", "kv/store/idempotency/line-runs"];
-const [hub, groups, unwatched] = ["kv/watch/watch-hub", "kv/watch/delivery", "kv/watch/unwatched"];
+const [puts, ring] = ["store/machine/sure-puts", "store/machine/idempotency/idempotency-table"];
+const [keys, applier, proposals] = [
+  "store/machine/idempotency/deduplicator",
+  "node/turn/applier",
+  "node/turn/proposals",
+];
+const [rows, batches, scenes] = ["store/machine/sure-puts", "node/turn/group-commit", "world/store/busy-puts"];
+const [runs, lines] = ["store/machine/idempotency/key-runs", "store/machine/idempotency/line-runs"];
+const [hub, groups, unwatched] = [
+  "store/machine/watch/watch-hub",
+  "store/machine/watch/delivery",
+  "store/machine/watch/unwatched",
+];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "earlier revisions": [puts, "revision + puts.length + 1", "revision + 1", rows, "the client's puts"],
@@ -39,16 +47,22 @@ export const guards: Readonly<Record<string, Guard>> = {
     puts,
     "isSame(puts[position]?.entry, entry)",
     "position < puts.length",
-    "kv/store/predictions",
+    "store/machine/predictions",
     "replaced",
   ],
-  "applied puts": ["kv/machine", "this.surePuts.clear();", "", "kv/store/predictions", "has changed"],
+  "applied puts": ["store/machine/machine", "this.surePuts.clear();", "", "store/machine/predictions", "has changed"],
   subscribers: [applier, "this.driver.subscriptions.mayWant(data)", "false", scenes, "a watch on"],
   "watched key": [groups, "this.ofKeys.has(key)", "false", unwatched, "of the key"],
   "watched range": [groups, "(isFound = true)", "undefined", unwatched, "of a range"],
   "watch that is behind": [hub, "...this.behind, ...this.waiting", "...this.waiting", unwatched, "is behind"],
   "watch of the future": [hub, "...this.behind, ...this.waiting", "...this.behind", unwatched, "future"],
-  "other commands": ["kv/machine", "put !== null && !this", "put === null || !this", unwatched, "other command"],
+  "other commands": [
+    "store/machine/machine",
+    "put !== null && !this",
+    "put === null || !this",
+    unwatched,
+    "other command",
+  ],
   "short hold": [applier, "nowMs - this.lastUnappliedMs < maxHoldMs / 2", "true", scenes, "lone put"],
   "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
   "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],

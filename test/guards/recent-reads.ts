@@ -12,7 +12,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     reads,
     "position.generation >= minGeneration",
     "true",
-    "api/bookmark",
+    "store/http/bookmark",
     "a cached answer",
   ],
   "shared update passes its bookmark on": [

@@ -65,7 +65,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "omitted attempts": [late, "next.forgottenIndex =", "", "calls/late-attempts", "omits"],
   "outdated attempts": [writes, "stored.lastIndex === resumedIndex", "true", "world/store/kept-attempts", "outdated"],
   "check before a revocation": [
-    "../../cluster/store/store",
+    "../../store/service/store",
     "keyOfRead(once), { isLine: true }",
     "keyOfRead(once)",
     "client/coordination/own-release",

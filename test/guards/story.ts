@@ -5,7 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 import { guards as maintenance } from "./maintenance.ts";
 import { guards as moves } from "./moves.ts";
 
-const [table, story, crowd] = ["kv/private-keys", "world/story/story", "world/story/crowd"];
+const [table, story, crowd] = ["store/model/private-keys", "world/story/story", "world/story/crowd"];
 
 /** These have tests of their own. The twin must find them too, without an assertion that was written for them. */
 const forTheTwin = [
@@ -23,7 +23,7 @@ const forTheTwin = [
 export const guards: Readonly<Record<string, Guard>> = {
   ...Object.fromEntries(forTheTwin),
   "old claim is restored": [table, "claim: running,", "claim: usual,", story, ""],
-  "old claim is imported": ["backup/import/import", "!this.takes(dumped)", "false", story, ""],
+  "old claim is imported": ["store/backup/import/import", "!this.takes(dumped)", "false", story, ""],
   "move leaves objects": [
     "cli/commands/backup",
     "inGroupsAndObjects(command, inGroups, savingObjects)",
@@ -32,16 +32,16 @@ export const guards: Readonly<Record<string, Guard>> = {
     "",
   ],
   "restore looks like a commit": [
-    "cluster/access/receipts",
+    "store/service/access/receipts",
     "await this.isRewritten(item)",
     "false",
-    "kv/slow/repetitions",
+    "store/machine/slow/repetitions",
     "after a restore by",
   ],
   "turn is listed": [table, '...running, shown: "below"', "...running", story, ""],
-  "common prefix": ["cluster/access/receipt-keys", "access.prefixes.length < 2", "true", story, ""],
+  "common prefix": ["store/service/access/receipt-keys", "access.prefixes.length < 2", "true", story, ""],
   "restore hides a neighbour's unfinished one": [
-    "backup/restore/progress",
+    "store/backup/restore/progress",
     "(prefix === emptyDigest || prefix === other.prefix)",
     "true",
     crowd,

@@ -7,7 +7,7 @@ export const folder = "client/transactions";
 const [queue, round] = ["update-queue", "update-round"];
 const [order, waits] = ["client/transactions/call-order", "client/transactions/waits"];
 const outside = "client/transactions/outside-reads";
-const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "kv/slow/repetitions"];
+const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "store/machine/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "receipt of a transaction": ["optimistic", "receipt?.isAbsent ?? []", "[]", whole, "deliveries"],

@@ -1,7 +1,7 @@
 /** Moves a group whose state does not follow from its log alone, as under the rules of the former release. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import { drawSettings, ofEarlierProject } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";

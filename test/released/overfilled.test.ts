@@ -2,8 +2,8 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { JournaledSql } from "../system/journaled-sql.ts";

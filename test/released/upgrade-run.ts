@@ -2,7 +2,7 @@
 
 import { createApp } from "../../src/deployment/app.ts";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import { Random } from "../sim/random.ts";
 import { checkPromises } from "../system/checks/check-promises.ts";
 import { type Plot, play, type Step } from "../system/plot.ts";

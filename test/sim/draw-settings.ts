@@ -1,8 +1,8 @@
 /** Draws the settings of a world from its seed, so that all combinations of faults occur. */
 
-import type { StoreOptions } from "../../src/kv/machine.ts";
-import { defaultIndexLimits, type IndexLimits } from "../../src/kv/store/mvcc/key-index.ts";
-import { defaultWatchLimits, type WatchLimits } from "../../src/kv/watch/watch-limits.ts";
+import type { StoreOptions } from "../../src/store/machine/machine.ts";
+import { defaultIndexLimits, type IndexLimits } from "../../src/store/machine/mvcc/key-index.ts";
+import { defaultWatchLimits, type WatchLimits } from "../../src/store/machine/watch/watch-limits.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { withKeptLeaders } from "./kept-leaders.ts";

@@ -1,14 +1,14 @@
 /** Mutants of the store's leases, compactions and watches. */
 
 import type { CommittedCommand } from "../../src/node/state-machine.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
-import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
-import type { QueryAnswer } from "../../src/kv/query-model.ts";
-import { Leases } from "../../src/kv/store/lease/leases.ts";
-import type { Steps } from "../../src/kv/store/steps.ts";
-import { Queries } from "../../src/kv/store/queries.ts";
-import type { StoreParts } from "../../src/kv/store/store-parts.ts";
-import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
+import { decodeCommand, encodeCommand } from "../../src/store/model/command-codec.ts";
+import type { QueryAnswer } from "../../src/store/model/query-model.ts";
+import { Leases } from "../../src/store/machine/lease/leases.ts";
+import type { Steps } from "../../src/store/machine/steps.ts";
+import { Queries } from "../../src/store/machine/queries.ts";
+import type { StoreParts } from "../../src/store/machine/store-parts.ts";
+import { WatchHub } from "../../src/store/machine/watch/watch-hub.ts";
 import { StateMachineTimerSource } from "../../src/node/turn/state-machine-timer-source.ts";
 import { Subscriptions } from "../../src/node/turn/subscriptions.ts";
 import { StateMachineTimer } from "../../src/raft/state-machine-timer.ts";

@@ -22,7 +22,7 @@ import type { OpenedNode } from "./disk/engine.ts";
 import { intercept, recordingStorage } from "./disk/recording-storage.ts";
 import { emptyRecord, type WriteRecord } from "./disk/write-record.ts";
 import { DurabilityGate, type OutputGate } from "./output-gate.ts";
-import { decisionRules, newestRules } from "../../src/kv/rules.ts";
+import { decisionRules, newestRules } from "../../src/store/model/rules.ts";
 import { PlaceInGroup } from "./place-in-group.ts";
 import { Punctuality } from "./check/punctuality.ts";
 import type { SimulatedNode } from "./simulated-node.ts";

@@ -1,6 +1,6 @@
 /** The settings of a simulated world: its members, its speeds and its faults. */
 
-import type { StoreOptions } from "../../src/kv/machine.ts";
+import type { StoreOptions } from "../../src/store/machine/machine.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import { defaultSnapshotLimits, type SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";

@@ -2,28 +2,28 @@
 
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand } from "../../src/node/state-machine.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
-import type { TxnOperation } from "../../src/kv/model.ts";
-import { Authors } from "../../src/kv/store/mvcc/authors.ts";
-import { Commands } from "../../src/kv/store/commands.ts";
-import { HistoryCompaction } from "../../src/kv/store/mvcc/compaction.ts";
-import { History } from "../../src/kv/store/mvcc/history.ts";
-import { KeyIndex } from "../../src/kv/store/mvcc/key-index.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
+import type { TxnOperation } from "../../src/store/model/model.ts";
+import { Authors } from "../../src/store/machine/mvcc/authors.ts";
+import { Commands } from "../../src/store/machine/commands.ts";
+import { HistoryCompaction } from "../../src/store/machine/mvcc/compaction.ts";
+import { History } from "../../src/store/machine/mvcc/history.ts";
+import { KeyIndex } from "../../src/store/machine/mvcc/key-index.ts";
 import {
   exists,
   type KeyState,
   keyStateOf,
   type KeyStateRow,
   type ScanOptions,
-} from "../../src/kv/store/mvcc/key-state.ts";
-import { bytesFromLatin1 } from "../../src/kv/key-text.ts";
-import { PastView } from "../../src/kv/store/mvcc/past-view.ts";
-import { PendingDeletions } from "../../src/kv/store/mvcc/pending-deletions.ts";
-import { IdempotencyTable } from "../../src/kv/store/idempotency/idempotency-table.ts";
-import type { Meta } from "../../src/kv/store/schema.ts";
-import type { StoreParts } from "../../src/kv/store/store-parts.ts";
-import { Usages } from "../../src/kv/store/space/usage.ts";
-import { Sessions } from "../../src/kv/store/idempotency/sessions.ts";
+} from "../../src/store/machine/mvcc/key-state.ts";
+import { bytesFromLatin1 } from "../../src/store/model/key-text.ts";
+import { PastView } from "../../src/store/machine/mvcc/past-view.ts";
+import { PendingDeletions } from "../../src/store/machine/mvcc/pending-deletions.ts";
+import { IdempotencyTable } from "../../src/store/machine/idempotency/idempotency-table.ts";
+import type { Meta } from "../../src/store/machine/schema.ts";
+import type { StoreParts } from "../../src/store/machine/store-parts.ts";
+import { Usages } from "../../src/store/machine/space/usage.ts";
+import { Sessions } from "../../src/store/machine/idempotency/sessions.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { interceptStorage } from "./disk/recording-storage.ts";
 import { withWholeStore } from "./draw-settings.ts";

@@ -1,8 +1,8 @@
 /** Tests that nodes with the same state have the same hash. */
 
 import { expect, test } from "vitest";
-import { TestStore, tinyIndex } from "../kv/store/harness.ts";
-import { put, txn } from "../kv/store/requests.ts";
+import { TestStore, tinyIndex } from "../store/machine/harness.ts";
+import { put, txn } from "../store/machine/requests.ts";
 import { storeHash } from "./store-hash.ts";
 
 test("a hash depends on the state, and not on when the index was merged", () => {

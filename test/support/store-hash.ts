@@ -1,7 +1,7 @@
 /** Hashes the state of a key-value store, to compare nodes. */
 
 import { createHash } from "node:crypto";
-import { storeTables } from "../../src/kv/store/schema.ts";
+import { storeTables } from "../../src/store/machine/schema.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { stateRows } from "./store-content.ts";
 

@@ -3,11 +3,11 @@
 import { equalBytes } from "../../src/support/bytes/compare.ts";
 import { Api } from "../../src/client/transport/api.ts";
 import { RaftError } from "../../src/client/base/errors.ts";
-import { Place, type WaiterRequest } from "../../src/cluster/coordination/place.ts";
-import type { QueuePosition } from "../../src/cluster/coordination/waiter.ts";
-import type { CommandBody, TxnOperation } from "../../src/kv/model.ts";
-import { Commands } from "../../src/kv/store/commands.ts";
-import { Deduplicator } from "../../src/kv/store/idempotency/deduplicator.ts";
+import { Place, type WaiterRequest } from "../../src/store/service/coordination/place.ts";
+import type { QueuePosition } from "../../src/store/service/coordination/waiter.ts";
+import type { CommandBody, TxnOperation } from "../../src/store/model/model.ts";
+import { Commands } from "../../src/store/machine/commands.ts";
+import { Deduplicator } from "../../src/store/machine/idempotency/deduplicator.ts";
 import { patchMethod, type Undo } from "../sim/patch.ts";
 import type { Mutant } from "./mutants.ts";
 

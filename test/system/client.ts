@@ -1,6 +1,6 @@
 /** A client of the public API, which sends requests through an isolate of the Worker and records each one. */
 
-import { decodeBookmark } from "../../src/api/headers.ts";
+import { decodeBookmark } from "../../src/store/http/headers.ts";
 import type { Connection } from "../calls/caller.ts";
 import { exchange, type Runtime } from "./exchange.ts";
 import type { VirtualResponse } from "./http.ts";

@@ -2,7 +2,7 @@
 
 import { type Layout, presets, variablesFor } from "../../src/config/defaults.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../src/node/protocol/calls.ts";
 import { visitUrl } from "../../src/replicated/transfer/former-object.ts";

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
-import { maxRecordAgeMs } from "../../src/cluster/system/record-cache.ts";
+import { maxRecordAgeMs } from "../../src/store/service/system/record-cache.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";

@@ -1,8 +1,8 @@
 /** Tests the whole product with reads that pause after each key. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { KeyValueNode } from "../../src/kv-node.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { parsePlot } from "./plot.ts";

@@ -1,9 +1,9 @@
 /** Nodes whose stores meet their limits with few keys, and that compare the outcome of each command. */
 
-import { KeyValueNode } from "../../src/kv-node.ts";
-import { KeyValueMachine, type StoreOptions } from "../../src/kv/machine.ts";
-import { decodeResult } from "../../src/kv/result-codec.ts";
-import { defaultIndexLimits } from "../../src/kv/store/mvcc/key-index.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
+import { KeyValueMachine, type StoreOptions } from "../../src/store/machine/machine.ts";
+import { decodeResult } from "../../src/store/model/result-codec.ts";
+import { defaultIndexLimits } from "../../src/store/machine/mvcc/key-index.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../src/node/state-machine.ts";
 import type { Random } from "../sim/random.ts";

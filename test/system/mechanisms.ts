@@ -2,8 +2,8 @@
 
 import { GroupView } from "../../src/group/routing/group-view.ts";
 import { RetryLoop } from "../../src/group/routing/retry-loop.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { Applier } from "../../src/node/turn/applier.ts";
 import { Driver } from "../../src/node/turn/driver.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";

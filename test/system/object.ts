@@ -2,7 +2,7 @@
 
 import { limits, platformError } from "../../src/emulator/network/rules.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
 import { type Callee, type Runtime, PlatformError, type Server } from "./exchange.ts";

@@ -1,6 +1,6 @@
 /** Deliberate bugs that only the rules of Cloudflare's network show. */
 
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { MonotonicClock, ObjectTimers } from "../../src/node/base/timers.ts";
 import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { ClusterTime } from "../../src/raft/cluster-time.ts";

@@ -2,7 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { jsonBody } from "../../src/api/respond.ts";
+import { jsonBody } from "../../src/store/http/respond.ts";
 import { concatenate } from "../../src/support/bytes/records.ts";
 import { allSeries } from "../../src/client/transport/numbered-keys.ts";
 import { callContext } from "../../src/support/platform/observed.ts";

@@ -1,7 +1,7 @@
 /** Records the history of groups before their recovery and before compactions, which their stores no longer have. */
 
-import { decodeCommand } from "../../src/kv/command-codec.ts";
-import { KeyValueMachine } from "../../src/kv/machine.ts";
+import { decodeCommand } from "../../src/store/model/command-codec.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { Node } from "../../src/node/node.ts";
 import type { CommittedCommand } from "../../src/node/state-machine.ts";
 import { patchMethod } from "../sim/patch.ts";

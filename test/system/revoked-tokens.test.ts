@@ -1,9 +1,9 @@
 /** Tests in virtual time, with faults, that no isolate serves a revoked token or etcd user for longer than promised. */
 
 import { expect, test } from "vitest";
-import { maxRecordAgeMs, RecordCache } from "../../src/cluster/system/record-cache.ts";
-import type { Access } from "../../src/cluster/access/access.ts";
-import { UserDirectory } from "../../src/cluster/system/users/user-directory.ts";
+import { maxRecordAgeMs, RecordCache } from "../../src/store/service/system/record-cache.ts";
+import type { Access } from "../../src/store/service/access/access.ts";
+import { UserDirectory } from "../../src/store/service/system/users/user-directory.ts";
 import { systemGroup } from "../../src/support/settings/env.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { Random } from "../sim/random.ts";

@@ -1,10 +1,10 @@
 /** Deliberate bugs that only the limits of the store, or the creation of a group after its deletion, bring to light. */
 
-import { KeyValueMachine } from "../../src/kv/machine.ts";
-import { KeyIndex } from "../../src/kv/store/mvcc/key-index.ts";
-import type { KeyRange } from "../../src/kv/key-text.ts";
-import { positionOf } from "../../src/kv/watch/history-position.ts";
-import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
+import { KeyValueMachine } from "../../src/store/machine/machine.ts";
+import { KeyIndex } from "../../src/store/machine/mvcc/key-index.ts";
+import type { KeyRange } from "../../src/store/model/key-text.ts";
+import { positionOf } from "../../src/store/machine/watch/history-position.ts";
+import { WatchHub } from "../../src/store/machine/watch/watch-hub.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
 import type { NodeName } from "../../src/node/storage/storage.ts";
 import { parseJson } from "../../src/support/json/json.ts";

@@ -1,8 +1,8 @@
 /** Deliberate bugs in streams of commands, and in other sequences that clients repeat. */
 
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
-import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
-import { KeyValueNode } from "../../src/kv-node.ts";
+import { decodeCommand, encodeCommand } from "../../src/store/model/command-codec.ts";
+import { KeyValueNode } from "../../src/store/node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
 import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import { patchMethod } from "../sim/patch.ts";

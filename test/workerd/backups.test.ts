@@ -3,7 +3,7 @@
 import { env } from "cloudflare:workers";
 import { afterEach, describe, expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
-import { runBackups } from "../../src/backup/archive/schedule.ts";
+import { runBackups } from "../../src/store/backup/archive/schedule.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

@@ -1,10 +1,10 @@
 /** A bound Worker can call each method of a prototype, so each must be one that keeps to the props. */
 
 import { expect, test } from "vitest";
-import { Raft } from "../../src/binding/entrypoint.ts";
-import { KvNamespace } from "../../src/binding/kv-namespace.ts";
-import { RaftObserver } from "../../src/binding/observer.ts";
-import { RaftWatch } from "../../src/binding/watch.ts";
+import { Raft } from "../../src/store/binding/entrypoint.ts";
+import { KvNamespace } from "../../src/store/binding/kv-namespace.ts";
+import { RaftObserver } from "../../src/store/binding/observer.ts";
+import { RaftWatch } from "../../src/store/binding/watch.ts";
 
 const ofRaft = [
   "get getText getJson getMany list history put delete take deleteMany revert copy move increment txn watch",

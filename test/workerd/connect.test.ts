@@ -2,8 +2,8 @@
 
 import { exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import type { Raft } from "../../src/binding/entrypoint.ts";
-import type { BindingProps } from "../../src/binding/session.ts";
+import type { Raft } from "../../src/store/binding/entrypoint.ts";
+import type { BindingProps } from "../../src/store/binding/session.ts";
 import { connect, RaftAdmin, RaftError } from "../../src/client/index.ts";
 import { transcript, useClient } from "../support/client-scenario.ts";
 

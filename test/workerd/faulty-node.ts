@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { platformError } from "../../src/emulator/network/rules.ts";
 import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
+import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../src/node/state-machine.ts";

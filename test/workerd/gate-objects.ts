@@ -1,7 +1,7 @@
 /** Two objects that show the output gate: one writes and sends in a given order, the other records the messages. */
 
 import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
-import { keepAliveOf } from "../../src/api/group-request.ts";
+import { keepAliveOf } from "../../src/store/http/group-request.ts";
 import { type ChunkWriter, GatedStreams } from "../../src/node/streams/gated-streams.ts";
 import { callContext, tellsCallersApart } from "../../src/support/platform/observed.ts";
 import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";

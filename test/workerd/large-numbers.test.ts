@@ -4,7 +4,7 @@ import { createExecutionContext } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
-import { Raft } from "../../src/binding/entrypoint.ts";
+import { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";

@@ -1,9 +1,9 @@
 /** Tests results with many items, which the leader reads after the turn of their command. */
 
 import { afterEach, expect, test } from "vitest";
-import { encodeCommand } from "../../src/kv/command-codec.ts";
-import { deleteOperation, keysWithPrefix, single } from "../../src/kv/operations.ts";
-import { decodeResult } from "../../src/kv/result-codec.ts";
+import { encodeCommand } from "../../src/store/model/command-codec.ts";
+import { deleteOperation, keysWithPrefix, single } from "../../src/store/model/operations.ts";
+import { decodeResult } from "../../src/store/model/result-codec.ts";
 import { ApiClient } from "./api-client.ts";
 import { bytes, calm, eventually, TestGroup, text } from "./test-group.ts";
 import { reset } from "../../src/local/plugin-reset.ts";

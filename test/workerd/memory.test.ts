@@ -1,7 +1,7 @@
 /** Tests real nodes in an isolate whose memory is taken. */
 
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { decompress } from "../../src/api/body/decompress.ts";
+import { decompress } from "../../src/store/http/body/decompress.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ApiClient } from "./api-client.ts";
 import { TestGroup } from "./test-group.ts";

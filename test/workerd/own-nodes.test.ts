@@ -2,7 +2,7 @@
 
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { deploymentOf } from "../../src/backup/archive/deployment.ts";
+import { deploymentOf } from "../../src/store/backup/archive/deployment.ts";
 import { type Env, inJurisdiction } from "../../src/support/settings/env.ts";
 
 const bound = env as unknown as Env;

@@ -2,11 +2,11 @@
 
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
-import { RequestMemory } from "../../src/api/body/request-memory.ts";
+import { RequestMemory } from "../../src/store/http/body/request-memory.ts";
 import { createApp } from "../../src/deployment/app.ts";
-import { Archive } from "../../src/backup/archive/archive.ts";
+import { Archive } from "../../src/store/backup/archive/archive.ts";
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
-import { TokenStore } from "../../src/cluster/system/tokens/token-store.ts";
+import { TokenStore } from "../../src/store/service/system/tokens/token-store.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { ApiClient } from "./api-client.ts";

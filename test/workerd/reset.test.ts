@@ -4,7 +4,7 @@ import { evictAllDurableObjects } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
-import type { Raft } from "../../src/binding/entrypoint.ts";
+import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

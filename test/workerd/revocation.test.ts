@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
-import { deleteGroup } from "../../src/cluster/system/groups/deletion.ts";
+import { deleteGroup } from "../../src/store/service/system/groups/deletion.ts";
 import { groupTarget } from "../../src/group/base/target.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";

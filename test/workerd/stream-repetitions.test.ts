@@ -2,7 +2,7 @@
 
 import { evictDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import { encodeCommand } from "../../src/kv/command-codec.ts";
+import { encodeCommand } from "../../src/store/model/command-codec.ts";
 import type { Node } from "../../src/node/node.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";

@@ -16,11 +16,11 @@ import {
   type Refusal,
   refusalStatus,
 } from "../../src/node/protocol/calls.ts";
-import { decodeAnswer, encodeQuery } from "../../src/kv/query-codec.ts";
-import { encodeCommand } from "../../src/kv/command-codec.ts";
-import { fingerprintBytes, type OperationResult } from "../../src/kv/model.ts";
-import { conditional, oneKey, putOperation, rangeOperation } from "../../src/kv/operations.ts";
-import { decodeResult } from "../../src/kv/result-codec.ts";
+import { decodeAnswer, encodeQuery } from "../../src/store/model/query-codec.ts";
+import { encodeCommand } from "../../src/store/model/command-codec.ts";
+import { fingerprintBytes, type OperationResult } from "../../src/store/model/model.ts";
+import { conditional, oneKey, putOperation, rangeOperation } from "../../src/store/model/operations.ts";
+import { decodeResult } from "../../src/store/model/result-codec.ts";
 import { faults } from "./faults.ts";
 
 const { RAFT_NODE } = env as unknown as Env;

@@ -4,7 +4,7 @@ import { compileFunction } from "node:vm";
 import { build } from "esbuild";
 import type { Hono } from "hono";
 import type * as Middleware from "../../src/adapters/hono.ts";
-import type { Raft } from "../../src/binding/entrypoint.ts";
+import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import type * as Client from "../../src/client/index.ts";
 import type * as Outlive from "../../src/client/base/outlive.ts";
 import type { Env } from "../../src/support/settings/env.ts";

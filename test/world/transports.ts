@@ -1,7 +1,7 @@
 /** The shipped client and binding, each in a new isolate of a world. */
 
 import { registerHooks } from "node:module";
-import type { Raft } from "../../src/binding/entrypoint.ts";
+import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect, type Fetch, type RaftClient } from "../../src/client/index.ts";
 import { type Callee, exchange } from "../system/exchange.ts";
 import { Invocation } from "../system/invocation.ts";
@@ -24,7 +24,7 @@ let copies = 0;
 /** Call it once for each isolate, before its world begins. */
 export async function loadBinding(): Promise<typeof Raft> {
   copies += 1;
-  return ((await import(`../../src/binding/entrypoint.ts?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
+  return ((await import(`../../src/store/binding/entrypoint.ts?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
 }
 
 /** A request of the client as it arrives. */

@@ -1,10 +1,10 @@
 /** A new isolate of the Worker, with a client in the same data center. */
 
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
-import { StoreClient } from "../../src/cluster/store/store.ts";
+import { StoreClient } from "../../src/store/service/store.ts";
 import { groupTarget } from "../../src/group/base/target.ts";
-import type { KeyValueNode } from "../../src/kv-node.ts";
-import { putOperation, single } from "../../src/kv/operations.ts";
+import type { KeyValueNode } from "../../src/store/node.ts";
+import { putOperation, single } from "../../src/store/model/operations.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import { replicate } from "../../src/replicated/replicate.ts";

@@ -3,11 +3,11 @@
 import { parse } from "smol-toml";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { type Layout, presets } from "../../src/config/defaults.ts";
-import type { KeyValueNode } from "../../src/kv-node.ts";
+import type { KeyValueNode } from "../../src/store/node.ts";
 import { scheduled } from "../../src/deployment/scheduled.ts";
 import { profiles } from "../../src/support/settings/timing.ts";
 import { locationOf } from "../../src/support/platform/distances.ts";
-import { fakeBucket } from "../backup/fake-bucket.ts";
+import { fakeBucket } from "../store/backup/fake-bucket.ts";
 import { Random } from "../sim/random.ts";
 import { RowMeter } from "../support/row-meter.ts";
 import { Client, type Sent } from "../system/client.ts";

@@ -6,7 +6,7 @@
  */
 
 import { type DeploymentHealth, RaftError } from "../../client/index.ts";
-import { scratchGroupPrefix } from "../../support/scratch-group.ts";
+import { scratchGroupPrefix } from "../../store/model/scratch-group.ts";
 import { plural } from "../../support/format.ts";
 import type { Scratch } from "./scratch.ts";
 import { failed, type Outcome, passed, warned } from "./verdict.ts";

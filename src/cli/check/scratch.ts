@@ -7,7 +7,7 @@
  */
 
 import { connect, type Fetch, RaftAdmin, type RaftClient, RaftError } from "../../client/index.ts";
-import { scratchGroupPrefix } from "../../support/scratch-group.ts";
+import { scratchGroupPrefix } from "../../store/model/scratch-group.ts";
 import { pause } from "../../support/time/time.ts";
 import { messageOf } from "../exit.ts";
 import { failed, type Outcome, passed } from "./verdict.ts";

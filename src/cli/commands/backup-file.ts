@@ -6,7 +6,7 @@
  * partition of a store.
  */
 
-import { companionPrefixes } from "../../kv/companions.ts";
+import { companionPrefixes } from "../../store/model/companions.ts";
 import { Checksum } from "../../support/bytes/checksum.ts";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream";

@@ -7,7 +7,7 @@
  */
 
 import { type Command, Option } from "commander";
-import { isPrivate } from "../../kv/private-keys.ts";
+import { isPrivate } from "../../store/model/private-keys.ts";
 import { dumpedValue, jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";

@@ -15,7 +15,7 @@ import { NamespaceSide } from "../workers-kv/namespace-side.ts";
 import { SyncState } from "../workers-kv/state.ts";
 import { StoreSide } from "../workers-kv/store-side.ts";
 import { namesWith, type Sync, synchronize, type SyncResult } from "../workers-kv/sync.ts";
-import { largeValueAdvice } from "../../support/large-values.ts";
+import { largeValueAdvice } from "../../store/model/large-values.ts";
 
 interface SyncFlags {
   readonly account?: string;

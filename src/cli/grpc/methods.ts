@@ -1,7 +1,7 @@
 /** The methods of etcd's gRPC services, each with its path in the JSON gateway. */
 
-import * as messages from "../../etcd/messages.ts";
-import { type AnyMessageType, enumeration, message } from "../../etcd/schema.ts";
+import * as messages from "../../store/etcd/messages.ts";
+import { type AnyMessageType, enumeration, message } from "../../store/etcd/schema.ts";
 
 export interface GrpcMethod {
   /**

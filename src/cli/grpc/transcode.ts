@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import protobuf from "protobufjs/light.js";
-import type { AnyMessageType, ElementType } from "../../etcd/schema.ts";
+import type { AnyMessageType, ElementType } from "../../store/etcd/schema.ts";
 import { messageOf } from "../exit.ts";
 import { malformedRequest } from "./status.ts";
 

@@ -2,7 +2,7 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { RaftError } from "../../client/index.ts";
-import { latin1FromBytes } from "../../kv/key-text.ts";
+import { latin1FromBytes } from "../../store/model/key-text.ts";
 
 const magic = 0xed0c_daed;
 const pageHeaderBytes = 16;

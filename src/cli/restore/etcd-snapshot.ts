@@ -7,10 +7,10 @@
 
 import { createHash } from "node:crypto";
 import { compareBytes } from "../../support/bytes/compare.ts";
-import type { Entry, Lifetime } from "../../backup/format/entry.ts";
-import { etcdSource, exportFormat, ExportWriter } from "../../backup/format/export-writer.ts";
-import type { Revisions } from "../../kv/model.ts";
-import { latin1FromBytes } from "../../kv/key-text.ts";
+import type { Entry, Lifetime } from "../../store/backup/format/entry.ts";
+import { etcdSource, exportFormat, ExportWriter } from "../../store/backup/format/export-writer.ts";
+import type { Revisions } from "../../store/model/model.ts";
+import { latin1FromBytes } from "../../store/model/key-text.ts";
 import type { Context } from "../context.ts";
 import { withCopy } from "../files/paths.ts";
 import { plural } from "../../support/format.ts";

@@ -7,7 +7,7 @@
  */
 
 import { type RaftClient, RaftError } from "../../client/index.ts";
-import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";
+import { authorRoot, escapedName, privateRoot } from "../../store/model/private-keys.ts";
 import type { Context } from "../context.ts";
 
 /** The keys of transactions' receipts and of `once`. The receipt of an `update` is named after its key, and moves with it. */

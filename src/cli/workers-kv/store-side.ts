@@ -1,7 +1,7 @@
 /** Reads and writes the keys below a prefix as `KvNamespace` does. */
 
 import { type Entry, type Operation, RaftError } from "../../client/index.ts";
-import { expirationIn, expiringType } from "../../support/expiring-type.ts";
+import { expirationIn, expiringType } from "../../store/model/expiring-type.ts";
 import { maxValueBytes, textOf } from "../bytes.ts";
 import type { Store, Warn } from "../store.ts";
 import { visibleBytes } from "../terminal/visible.ts";

@@ -1,13 +1,13 @@
 /** Derives findings such as `backup_old` from the noted outcome of a group's last backup. */
 
-import type { BackupNote } from "../../backup/archive/outcomes.ts";
+import type { BackupNote } from "../../store/backup/archive/outcomes.ts";
 import { groupsNamed } from "../../client/base/partition-name.ts";
 import type { Env } from "../../support/settings/env.ts";
-import { recordsIn } from "../../kv/restore-records.ts";
+import { recordsIn } from "../../store/model/restore-records.ts";
 import { epochOf } from "../../node/protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
 import { readBackupPlan } from "../../group/backups/backup-plan.ts";
-import { isPlanned } from "../../cluster/store/planned-groups.ts";
+import { isPlanned } from "../../store/service/planned-groups.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { GroupReport } from "../../group/members/node-status.ts";
 import { type Finding, finding } from "./findings.ts";

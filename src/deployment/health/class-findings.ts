@@ -3,7 +3,7 @@
 import { type Env, hasStore } from "../../support/settings/env.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { readBackupPlan } from "../../group/backups/backup-plan.ts";
-import { isPlanned } from "../../cluster/store/planned-groups.ts";
+import { isPlanned } from "../../store/service/planned-groups.ts";
 import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../lookup/classes.ts";

@@ -1,6 +1,6 @@
 /** Finds out whether a group refuses calls because it has started empty. */
 
-import { encodeQuery } from "../../kv/query-codec.ts";
+import { encodeQuery } from "../../store/model/query-codec.ts";
 import { type Target, within } from "../../group/base/target.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";

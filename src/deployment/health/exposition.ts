@@ -1,6 +1,6 @@
 /** Writes and merges texts in Prometheus' exposition format. */
 
-import { uncached } from "../../api/respond.ts";
+import { uncached } from "../../store/http/respond.ts";
 
 export const expositionHeaders = {
   "content-type": "text/plain; version=0.0.4; charset=utf-8",

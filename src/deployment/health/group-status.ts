@@ -1,7 +1,7 @@
 /** Reports the nodes, the health, the backup and the cost of one group of any kind. */
 
 import { plansClass } from "../../group/backups/backup-plan.ts";
-import { readBackupNote } from "../../backup/archive/outcomes.ts";
+import { readBackupNote } from "../../store/backup/archive/outcomes.ts";
 import { type BackupState, backupStateOf, identityOf } from "./backup-age.ts";
 import { costOf, usageOf } from "./cost.ts";
 import { emptyStartFindings } from "./empty-start.ts";

@@ -11,7 +11,7 @@
  */
 
 import { type Env, isIdentifier, systemGroup } from "../../support/settings/env.ts";
-import { listQuery } from "../../kv/operations.ts";
+import { listQuery } from "../../store/model/operations.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { maxIdleAgeMs } from "../../node/protocol/monitor.ts";
@@ -20,12 +20,12 @@ import { plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
-import { directoryKey } from "../../cluster/system/groups/known-groups.ts";
+import { directoryKey } from "../../store/service/known-groups.ts";
 import { type GroupReport, maxStatusMs } from "../../group/members/node-status.ts";
-import { StoreClient } from "../../cluster/store/store.ts";
+import { StoreClient } from "../../store/service/store.ts";
 import { defaultGroup, type Target } from "../../group/base/target.ts";
-import { deploymentTarget, systemTarget } from "../../cluster/store/store-target.ts";
-import type { BackupNote } from "../../backup/archive/outcomes.ts";
+import { deploymentTarget, systemTarget } from "../../store/service/store-target.ts";
+import type { BackupNote } from "../../store/backup/archive/outcomes.ts";
 import { backupStateOf, type GroupIdentity, identityOf, planFindings } from "./backup-age.ts";
 import { costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { emptyStartFindings } from "./empty-start.ts";

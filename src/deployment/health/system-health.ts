@@ -6,7 +6,7 @@ import { ApiError } from "../../group/base/errors.ts";
 import { withReportMemory } from "../../group/client/all-members.ts";
 import { statusIn } from "../../group/routing/transport/node-call.ts";
 import { askUntil, hasWorkingMajority, maxStatusMs } from "../../group/members/node-status.ts";
-import { StoreClient } from "../../cluster/store/store.ts";
+import { StoreClient } from "../../store/service/store.ts";
 import { type Target, within } from "../../group/base/target.ts";
 
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */

@@ -6,7 +6,7 @@
  * the store can have such a name, so the store's own routes refuse it.
  */
 
-import { callerOf, writesOf } from "../../api/auth/caller.ts";
+import { callerOf, writesOf } from "../../store/http/auth/caller.ts";
 import {
   enterRequest,
   type GroupRequest,
@@ -15,11 +15,11 @@ import {
   type RouteCall,
   splitPath,
   timeoutMsOf,
-} from "../../api/group-request.ts";
-import { Parameters } from "../../api/parameters.ts";
-import { type Handlers, plainResource, type Resource } from "../../api/routes/resource.ts";
-import { type Access, requireWholeDeployment } from "../../cluster/access/access.ts";
-import { permitWhole } from "../../cluster/access/guard.ts";
+} from "../../store/http/group-request.ts";
+import { Parameters } from "../../store/http/parameters.ts";
+import { type Handlers, plainResource, type Resource } from "../../store/http/routes/resource.ts";
+import { type Access, requireWholeDeployment } from "../../store/service/access/access.ts";
+import { permitWhole } from "../../store/service/access/guard.ts";
 import { groupTarget, type Target } from "../../group/base/target.ts";
 import { ApiError, groupDeleted } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";

@@ -22,7 +22,7 @@ import { halfRestoredText } from "../../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { BackupKind, OpenBackup } from "./backup-kind.ts";
 import type { FoundObject } from "./lookup.ts";
-import { httpAdvice } from "../../api/advice.ts";
+import { httpAdvice } from "../../store/http/advice.ts";
 
 const maxFailures = 100;
 

@@ -7,7 +7,7 @@
  * (docs/internals/object-backups.md).
  */
 
-import { backupTimeoutMs } from "../../backup/archive/schedule.ts";
+import { backupTimeoutMs } from "../../store/backup/archive/schedule.ts";
 import { readBackupPlan } from "../../group/backups/backup-plan.ts";
 import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { missingForObjects } from "../health/class-findings.ts";

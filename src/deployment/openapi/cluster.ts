@@ -1,7 +1,7 @@
 /** Describes the nodes, the members and the health of any kind of group, and the probes, for the OpenAPI document. */
 
 import { findingCodes, healthLevels } from "../health/findings.ts";
-import { newMember, role } from "../../api/openapi/groups.ts";
+import { newMember, role } from "../../store/http/openapi/groups.ts";
 import {
   consistencyParameter,
   described,
@@ -20,7 +20,7 @@ import {
   textThat,
   boolean,
   whole,
-} from "../../api/openapi/schema.ts";
+} from "../../store/http/openapi/schema.ts";
 
 const forceParameter = {
   force: flag("`true` overrides refusals that are only warnings."),

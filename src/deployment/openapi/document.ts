@@ -5,7 +5,7 @@
  * path parameters, response headers, and the errors that follow from an operation's inputs.
  */
 
-import { backupDescription, tokensDescription, usageDescription } from "../../api/openapi/administration.ts";
+import { backupDescription, tokensDescription, usageDescription } from "../../store/http/openapi/administration.ts";
 import {
   clusterDescription,
   membersDescription,
@@ -18,10 +18,10 @@ import {
   leasesDescription,
   limitsDescription,
   locksDescription,
-} from "../../api/openapi/coordination.ts";
-import { diagnosisDescription } from "../../api/openapi/diagnosis.ts";
-import { groupsDescription } from "../../api/openapi/groups.ts";
-import { copyDescription, kvDescription, watchDescription } from "../../api/openapi/kv.ts";
+} from "../../store/http/openapi/coordination.ts";
+import { diagnosisDescription } from "../../store/http/openapi/diagnosis.ts";
+import { groupsDescription } from "../../store/http/openapi/groups.ts";
+import { copyDescription, kvDescription, watchDescription } from "../../store/http/openapi/kv.ts";
 import {
   answer,
   described,
@@ -32,8 +32,8 @@ import {
   type ResourceDescription,
   text,
   boolean,
-} from "../../api/openapi/schema.ts";
-import { streamDescription, txnDescription } from "../../api/openapi/txn.ts";
+} from "../../store/http/openapi/schema.ts";
+import { streamDescription, txnDescription } from "../../store/http/openapi/txn.ts";
 import { type ErrorCode, statusOfCode } from "../../group/base/errors.ts";
 import { objectsDescription } from "./objects.ts";
 import { tablesDescription } from "./tables.ts";

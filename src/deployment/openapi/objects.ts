@@ -15,7 +15,7 @@ import {
   textThat,
   boolean,
   whole,
-} from "../../api/openapi/schema.ts";
+} from "../../store/http/openapi/schema.ts";
 import { dumpAnswers } from "./tables.ts";
 
 const address = {

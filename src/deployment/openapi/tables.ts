@@ -14,7 +14,7 @@ import {
   text,
   textThat,
   whole,
-} from "../../api/openapi/schema.ts";
+} from "../../store/http/openapi/schema.ts";
 
 const node = textThat("The node whose tables are read. Default: the one with the newest data.");
 const source = {

@@ -1,15 +1,15 @@
 /** `/cluster`: the status of every node of a group, and the three repairs of a group that cannot continue. */
 
-import { readFields, readId } from "../../api/members-request.ts";
-import { jsonResponse } from "../../api/respond.ts";
+import { readFields, readId } from "../../store/http/members-request.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { reportGroup } from "../../group/members/node-status.ts";
 import { recoverGroup } from "../../group/recovery/recovery.ts";
 import { skipEntry } from "../../group/recovery/skip-entry.ts";
-import { recordRecovery, refuseDeletedNode } from "../../cluster/system/groups/deletion.ts";
+import { recordRecovery, refuseDeletedNode } from "../../store/service/system/groups/deletion.ts";
 import { systemGroup } from "../../support/settings/env.ts";
-import { probe } from "../../kv/operations.ts";
-import { encodeQuery } from "../../kv/query-codec.ts";
+import { probe } from "../../store/model/operations.ts";
+import { encodeQuery } from "../../store/model/query-codec.ts";
 import { chooseNode } from "../../group/state-machines/choose-node.ts";
 import { recoveryConfirmation } from "../../node/protocol/membership.ts";
 import { classProbe } from "../../replicated/caller/admin.ts";

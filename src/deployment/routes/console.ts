@@ -1,8 +1,8 @@
 /** `GET /` for a browser: the console, whose files contain no data and need no token. */
 
 import { Hono } from "hono";
-import type { ApiContext, ApiEnvironment } from "../../api/group-request.ts";
-import { mountPointOf } from "../../api/mount-point.ts";
+import type { ApiContext, ApiEnvironment } from "../../store/http/group-request.ts";
+import { mountPointOf } from "../../store/http/mount-point.ts";
 
 /**
  * The console's `Content-Security-Policy`. The page loads nothing from other origins, and nothing that users have

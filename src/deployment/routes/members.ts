@@ -5,11 +5,11 @@ import { isIdentifier } from "../../support/settings/env.ts";
 import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
 import type { ChangeRequest, RequestedChange, TransferAnswer } from "../../node/protocol/membership.ts";
 import { notUnderstood } from "../../group/base/errors.ts";
-import { idRule, readChanges, readFields, readId } from "../../api/members-request.ts";
+import { idRule, readChanges, readFields, readId } from "../../store/http/members-request.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { readNewestStatus } from "../../group/members/node-status.ts";
-import { refuseParameter } from "../../api/parameters.ts";
-import { jsonResponse } from "../../api/respond.ts";
+import { refuseParameter } from "../../store/http/parameters.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
 import { type AnyGroupRequest, anyGroupResource } from "../lookup/any-group.ts";
 
 /**

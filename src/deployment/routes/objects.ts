@@ -6,14 +6,14 @@
  * an earlier deployment has it, and this one has not restored its latest state.
  */
 
-import { callerOf } from "../../api/auth/caller.ts";
-import { enterRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../../api/group-request.ts";
-import { cursorRule, pageLimit, Parameters, refuseParameter } from "../../api/parameters.ts";
-import { parseMomentMs } from "../../api/parse.ts";
-import { jsonResponse } from "../../api/respond.ts";
-import { plainResource, streamResource } from "../../api/routes/resource.ts";
-import { withArchiveMemory } from "../../backup/archive-memory.ts";
-import { backupTimeoutMs } from "../../backup/archive/schedule.ts";
+import { callerOf } from "../../store/http/auth/caller.ts";
+import { enterRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../../store/http/group-request.ts";
+import { cursorRule, pageLimit, Parameters, refuseParameter } from "../../store/http/parameters.ts";
+import { parseMomentMs } from "../../store/http/parse.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
+import { plainResource, streamResource } from "../../store/http/routes/resource.ts";
+import { withArchiveMemory } from "../../store/backup/archive-memory.ts";
+import { backupTimeoutMs } from "../../store/backup/archive/schedule.ts";
 import { maintenanceOf } from "../../group/base/maintenance.ts";
 import { plansClass } from "../../group/backups/backup-plan.ts";
 import { ApiError, ignoring, returning } from "../../group/base/errors.ts";

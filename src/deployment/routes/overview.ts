@@ -5,8 +5,8 @@
  * survey normally takes the last report from the monitor, and calls no node.
  */
 
-import { forbidden } from "../../cluster/access/access.ts";
-import { permitWhole } from "../../cluster/access/guard.ts";
+import { forbidden } from "../../store/service/access/access.ts";
+import { permitWhole } from "../../store/service/access/guard.ts";
 import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { worstLevel } from "../health/findings.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
@@ -19,14 +19,14 @@ import { internalPath } from "../../node/protocol/calls.ts";
 import type { RequestCount, Troubles } from "../../node/protocol/monitor.ts";
 import { versionOf } from "../../node/protocol/version.ts";
 import { formatCount, plural } from "../../support/format.ts";
-import { memoryOf } from "../../api/body/request-memory.ts";
+import { memoryOf } from "../../store/http/body/request-memory.ts";
 import { deploymentMetrics } from "../health/metrics.ts";
 import { expositionHeaders } from "../health/exposition.ts";
-import type { GroupRequest } from "../../api/group-request.ts";
-import { cursorRule, pageLimit, refuseParameter } from "../../api/parameters.ts";
-import { jsonResponse } from "../../api/respond.ts";
+import type { GroupRequest } from "../../store/http/group-request.ts";
+import { cursorRule, pageLimit, refuseParameter } from "../../store/http/parameters.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
 import { maxSurveyBytes } from "../../support/memory/memory.ts";
-import { resource } from "../../api/routes/resource.ts";
+import { resource } from "../../store/http/routes/resource.ts";
 
 export const deploymentRoutes = [
   resource("/v1/deployment/health", { GET: describeHealth }),

@@ -1,6 +1,6 @@
 /** `/healthz`, `/readyz` and `/metrics`: the paths for load balancers and Prometheus, for any kind of group. */
 
-import { isFromFirstAdmin } from "../../api/auth/auth.ts";
+import { isFromFirstAdmin } from "../../store/http/auth/auth.ts";
 import { expositionHeaders, mergeExpositions, metricFamily, type Sample } from "../health/exposition.ts";
 import {
   type ApiContext,
@@ -8,11 +8,11 @@ import {
   groupRequest,
   type RouteCall,
   splitPath,
-} from "../../api/group-request.ts";
-import { read } from "../../api/read.ts";
-import { headersWith, jsonResponse } from "../../api/respond.ts";
-import { plainResource } from "../../api/routes/resource.ts";
-import { permitWhole } from "../../cluster/access/guard.ts";
+} from "../../store/http/group-request.ts";
+import { read } from "../../store/http/read.ts";
+import { headersWith, jsonResponse } from "../../store/http/respond.ts";
+import { plainResource } from "../../store/http/routes/resource.ts";
+import { permitWhole } from "../../store/service/access/guard.ts";
 import { defaultGroup, groupTarget, type Target } from "../../group/base/target.ts";
 import { ApiError, groupDeleted } from "../../group/base/errors.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
@@ -21,7 +21,7 @@ import { runsStore } from "../lookup/bindings.ts";
 import { surveyRegistries } from "../health/registered-groups.ts";
 import { hasMajority, requireSystemGroup } from "../health/system-health.ts";
 import { isWorking, reportGroup } from "../../group/members/node-status.ts";
-import { systemTarget } from "../../cluster/store/store-target.ts";
+import { systemTarget } from "../../store/service/store-target.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import { anyGroupRequest, anyGroupResource, type NamedGroup } from "../lookup/any-group.ts";
 

@@ -1,13 +1,13 @@
 /** `/v1/deployment/report`: the Worker's part of a bug report, which needs no group to be available. */
 
-import { forbidden, requireRole } from "../../cluster/access/access.ts";
-import { permitWhole } from "../../cluster/access/guard.ts";
+import { forbidden, requireRole } from "../../store/service/access/access.ts";
+import { permitWhole } from "../../store/service/access/guard.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
 import type { Troubles } from "../../node/protocol/monitor.ts";
 import { versionOf } from "../../node/protocol/version.ts";
-import type { GroupRequest } from "../../api/group-request.ts";
-import { jsonResponse } from "../../api/respond.ts";
-import { resource } from "../../api/routes/resource.ts";
+import type { GroupRequest } from "../../store/http/group-request.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
+import { resource } from "../../store/http/routes/resource.ts";
 
 export const reportRoutes = [resource("/v1/deployment/report", { GET: report })];
 

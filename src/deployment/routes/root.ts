@@ -1,10 +1,10 @@
 /** `GET /` and `GET /openapi.json`: the descriptions of the API. */
 
-import { mountPointOf } from "../../api/mount-point.ts";
+import { mountPointOf } from "../../store/http/mount-point.ts";
 import { describeApi } from "../openapi/document.ts";
-import { refuseParameters } from "../../api/parameters.ts";
-import { jsonResponse } from "../../api/respond.ts";
-import { plainResource } from "../../api/routes/resource.ts";
+import { refuseParameters } from "../../store/http/parameters.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
+import { plainResource } from "../../store/http/routes/resource.ts";
 
 /** Paths, and templates of paths. */
 const signposts = {

@@ -1,11 +1,11 @@
 /** `/tables`, `/rows` and `/dump`: an operator's view of the data of an object or a state machine. */
 
-import { memoryOf } from "../../api/body/request-memory.ts";
-import type { RouteCall } from "../../api/group-request.ts";
-import { pageLimit, type Parameters, refuseParameter } from "../../api/parameters.ts";
-import { parseCount } from "../../api/parse.ts";
-import { jsonResponse } from "../../api/respond.ts";
-import { plainResource, streamResource } from "../../api/routes/resource.ts";
+import { memoryOf } from "../../store/http/body/request-memory.ts";
+import type { RouteCall } from "../../store/http/group-request.ts";
+import { pageLimit, type Parameters, refuseParameter } from "../../store/http/parameters.ts";
+import { parseCount } from "../../store/http/parse.ts";
+import { jsonResponse } from "../../store/http/respond.ts";
+import { plainResource, streamResource } from "../../store/http/routes/resource.ts";
 import { decodeHex } from "../../support/bytes/hex.ts";
 import { ApiError, withPeriod } from "../../group/base/errors.ts";
 import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";

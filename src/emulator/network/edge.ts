@@ -9,8 +9,8 @@
  */
 
 import { createApp } from "../../deployment/app.ts";
-import { Raft } from "../../binding/entrypoint.ts";
-import { KvNamespace } from "../../binding/kv-namespace.ts";
+import { Raft } from "../../store/binding/entrypoint.ts";
+import { KvNamespace } from "../../store/binding/kv-namespace.ts";
 import { ClusterClient } from "../../group/client/cluster-client.ts";
 import type { Env } from "../../support/settings/env.ts";
 import type { Handlers } from "../emulation.ts";

@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type WebSocket, WebSocketServer } from "ws";
-import { EtcdApp } from "../../etcd/etcd-app.ts";
+import { EtcdApp } from "../../store/etcd/etcd-app.ts";
 import { Buffer } from "./node-buffer.ts";
 
 export const apiToken = "the-token-of-the-deployment";

@@ -7,9 +7,9 @@ import { describe, expect, test } from "vitest";
 import { grpcMethods } from "../../../src/cli/grpc/methods.ts";
 import { GrpcError } from "../../../src/cli/grpc/status.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "../../../src/cli/grpc/transcode.ts";
-import * as messages from "../../../src/etcd/messages.ts";
-import { methods } from "../../../src/etcd/methods.ts";
-import type { AnyMessageType, FieldType } from "../../../src/etcd/schema.ts";
+import * as messages from "../../../src/store/etcd/messages.ts";
+import { methods } from "../../../src/store/etcd/methods.ts";
+import type { AnyMessageType, FieldType } from "../../../src/store/etcd/schema.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { Buffer } from "./node-buffer.ts";
 

@@ -2,7 +2,7 @@
 
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { ExportWriter } from "../../../src/backup/format/export-writer.ts";
+import { ExportWriter } from "../../../src/store/backup/format/export-writer.ts";
 import { concatenate, encodeText } from "../../../src/support/bytes/records.ts";
 import { Restorer } from "./restorer.ts";
 

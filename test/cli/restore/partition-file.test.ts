@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { exportFormat, ExportWriter } from "../../../src/backup/format/export-writer.ts";
+import { exportFormat, ExportWriter } from "../../../src/store/backup/format/export-writer.ts";
 import { withParts } from "../../../src/cli/restore/partition-file.ts";
 
 /** Node.js reads a file in chunks of this size, and decompresses it in quarters of it. */

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { connect, type RaftClient, remove, skip } from "../../../src/client/index.ts";
-import { TestClient } from "../../api/client.ts";
+import { TestClient } from "../../store/http/client.ts";
 
 function newClient(worker = new TestClient()): RaftClient {
   return connect({ fetch: (url, init) => worker.send(init.method ?? "GET", url.slice(url.indexOf("/v1")), init) });

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { connect, type RaftClient } from "../../../src/client/index.ts";
-import { maxCopiedKeys } from "../../../src/cluster/copy/plan.ts";
-import { TestClient } from "../../api/client.ts";
+import { maxCopiedKeys } from "../../../src/store/service/copy/plan.ts";
+import { TestClient } from "../../store/http/client.ts";
 
 async function withTwoPages(worker = new TestClient()): Promise<RaftClient> {
   const raft = connect({

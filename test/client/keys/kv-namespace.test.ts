@@ -1,7 +1,7 @@
 /** Tests the types of `kvNamespace` for the bindings that `wrangler types` declares. */
 
 import { expect, expectTypeOf, test } from "vitest";
-import type { KvNamespace } from "../../../src/binding/kv-namespace.ts";
+import type { KvNamespace } from "../../../src/store/binding/kv-namespace.ts";
 import { kvNamespace } from "../../../src/client/index.ts";
 
 test("a service binding becomes a KVNamespace, whether or not its type names the entrypoint", async () => {

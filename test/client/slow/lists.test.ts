@@ -10,7 +10,7 @@ import {
   type Transaction,
   watchResponse,
 } from "../../../src/client/index.ts";
-import { TestClient } from "../../api/client.ts";
+import { TestClient } from "../../store/http/client.ts";
 import { collect } from "../../support/collect.ts";
 import { extent } from "../../support/extent.ts";
 

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
-import { TestClient } from "../../api/client.ts";
+import { TestClient } from "../../store/http/client.ts";
 
 /** Each leading number in a path is a redirect with that status. */
 async function behind(redirects: string) {

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { connect, type ConnectOptions, type Fetch, type RaftClient, RaftError } from "../../../src/client/index.ts";
 import { TestWorker } from "../../group/test-worker.ts";
 import { elapse, useVirtualTime } from "../../group/virtual-time.ts";
-import { largeValueAdvice } from "../../../src/support/large-values.ts";
+import { largeValueAdvice } from "../../../src/store/model/large-values.ts";
 
 type Middle = (proceed: () => Promise<Response>, address: URL, init: RequestInit) => Promise<Response>;
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { packageVersion } from "../../../src/node/protocol/version.ts";
-import { failure, TestClient } from "../../api/client.ts";
+import { failure, TestClient } from "../../store/http/client.ts";
 import { FakeNamespace, regionOf } from "../../group/fake-namespace.ts";
 import { faults } from "../../group/faults.ts";
 

@@ -2,10 +2,10 @@
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
-import * as accepted from "../../../src/api/accepted.ts";
+import * as accepted from "../../../src/store/http/accepted.ts";
 import { describeOperations } from "../../../src/deployment/openapi/document.ts";
-import { queryOf, type Schema } from "../../../src/api/openapi/schema.ts";
-import { type ErrorBody, TestClient } from "../../api/client.ts";
+import { queryOf, type Schema } from "../../../src/store/http/openapi/schema.ts";
+import { type ErrorBody, TestClient } from "../../store/http/client.ts";
 
 const operations = describeOperations();
 const resources = [...new Set(operations.map(({ resource }) => resource))];

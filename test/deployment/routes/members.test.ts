@@ -5,7 +5,7 @@ import { membershipStatus } from "../../../src/group/base/errors.ts";
 import { internalPath, type MemberStatus, type RefusalCode } from "../../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { pause } from "../../../src/support/time/time.ts";
-import { failure, TestClient } from "../../api/client.ts";
+import { failure, TestClient } from "../../store/http/client.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "../../group/faults.ts";
 

@@ -8,7 +8,7 @@ import { connect } from "../../../src/client/index.ts";
 import { type LocalCluster, startTestCluster } from "../../support/test-cluster.ts";
 import { CloudflareKv, inSeconds } from "../../support/cloudflare-kv.ts";
 import { Raftctl } from "../../support/raftctl.ts";
-import { largeValueAdvice } from "../../../src/support/large-values.ts";
+import { largeValueAdvice } from "../../../src/store/model/large-values.ts";
 
 type Outcome = readonly [string, unknown];
 

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type LocalCluster, startTestCluster } from "../../support/test-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../../src/client/index.ts";
-import { maxKeyBytes } from "../../../src/kv/limits.ts";
+import { maxKeyBytes } from "../../../src/store/model/limits.ts";
 import { Raftctl } from "../../support/raftctl.ts";
 import { patience } from "../patience.ts";
 

@@ -6,7 +6,7 @@ import { EtcdGateway } from "../../../src/cli/etcd/gateway.ts";
 import { type KeyValue, txnJson } from "../../../src/cli/etcd/messages.ts";
 import { CliError } from "../../../src/cli/exit.ts";
 import { parseTxn, type Request } from "../../../src/cli/txn-text.ts";
-import { type EtcdServer, startEtcd } from "../../etcd/compare/etcd-server.ts";
+import { type EtcdServer, startEtcd } from "../../store/etcd/compare/etcd-server.ts";
 import { extent } from "../../support/extent.ts";
 
 const etcdctl = process.env["ETCDCTL"] ?? "etcdctl";

@@ -10,10 +10,10 @@ import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type LocalCluster, startTestCluster } from "../../support/test-cluster.ts";
-import { type EtcdServer, isInstalled, startEtcd } from "../../etcd/compare/etcd-server.ts";
+import { type EtcdServer, isInstalled, startEtcd } from "../../store/etcd/compare/etcd-server.ts";
 import { raftctlProgram } from "../../support/raftctl.ts";
 import { patience } from "../patience.ts";
-import { needsToken } from "../../../src/api/known-messages.ts";
+import { needsToken } from "../../../src/store/http/known-messages.ts";
 
 interface Result {
   readonly code: number | null;

@@ -4,7 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import { replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 
-export { KeyValueNode } from "../../../src/kv-node.ts";
+export { KeyValueNode } from "../../../src/store/node.ts";
 
 interface Bindings {
   readonly ECHO: DurableObjectNamespace<Echo>;

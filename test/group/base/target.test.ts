@@ -1,7 +1,7 @@
 /** Tests that a caller learns of settings with which no node could start. */
 
 import { expect, test } from "vitest";
-import { accessSettingsOf } from "../../../src/cluster/store/store-target.ts";
+import { accessSettingsOf } from "../../../src/store/service/store-target.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 
 const world = { heartbeatMs: 500, electionMinMs: 2500, electionMaxMs: 5000, idleAfterMs: 1000 };

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
-import { failure, TestClient } from "../../api/client.ts";
+import { failure, TestClient } from "../../store/http/client.ts";
 import { type Fault, faults } from "../faults.ts";
 import { elapse, useVirtualTime } from "../virtual-time.ts";
 

@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { regions, systemGroup } from "../../../src/support/settings/env.ts";
 import { internalHeader, internalPath } from "../../../src/node/protocol/calls.ts";
-import { type ErrorBody, failure, TestClient } from "../../api/client.ts";
+import { type ErrorBody, failure, TestClient } from "../../store/http/client.ts";
 import { FakeNamespace, nodesWithout, regionOf } from "../fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "../faults.ts";
 import { elapse, useVirtualTime } from "../virtual-time.ts";

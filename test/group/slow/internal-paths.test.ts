@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { internalHeader, internalPath, objectName } from "../../../src/node/protocol/calls.ts";
-import { TestClient } from "../../api/client.ts";
+import { TestClient } from "../../store/http/client.ts";
 
 const methods = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "PROPFIND"];
 const prefixes = [

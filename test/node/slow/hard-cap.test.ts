@@ -1,19 +1,24 @@
 /** Random commands never fill a small disk, and a store takes writes again after a deletion or a pause. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
-import { type Command, type CommandBody, type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
-import { decodeResult } from "../../../src/kv/result-codec.ts";
-import { newestRules } from "../../../src/kv/rules.ts";
+import { encodeCommand } from "../../../src/store/model/command-codec.ts";
+import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
+import {
+  type Command,
+  type CommandBody,
+  type CommandResult,
+  fingerprintBytes,
+} from "../../../src/store/model/model.ts";
+import { decodeResult } from "../../../src/store/model/result-codec.ts";
+import { newestRules } from "../../../src/store/model/rules.ts";
 import { PeerSizes } from "../../../src/node/capacity/store-size.ts";
 import { AlarmTimer, MonotonicClock } from "../../../src/node/base/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
-import { FullStoreLoad, type Given, times } from "../../kv/store/space/full-store-load.ts";
-import { RandomLog } from "../../kv/store/random-log.ts";
-import { put, range, remove, txn } from "../../kv/store/requests.ts";
+import { FullStoreLoad, type Given, times } from "../../store/machine/space/full-store-load.ts";
+import { RandomLog } from "../../store/machine/random-log.ts";
+import { put, range, remove, txn } from "../../store/machine/requests.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
 import { membershipOf } from "../group-membership.ts";

@@ -1,7 +1,7 @@
 /** An application with replicated objects of the generated class, two isolates that call them, and a service outside. */
 
 import { deployedProtocol, type Timing } from "../../../src/support/settings/timing.ts";
-import type { KeyValueNode } from "../../../src/kv-node.ts";
+import type { KeyValueNode } from "../../../src/store/node.ts";
 import { type Replicas, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Random } from "../../sim/random.ts";
 import { Deployment } from "../../system/deployment.ts";

@@ -1,6 +1,6 @@
 /** Checks all rules at each turn, each flush and each message that leaves a node. */
 
-import { decodeCommand } from "../../../src/kv/command-codec.ts";
+import { decodeCommand } from "../../../src/store/model/command-codec.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Entry, NodeId } from "../../../src/raft/entry.ts";
 import { isFromLeader, type Message } from "../../../src/raft/message.ts";

@@ -1,6 +1,6 @@
 /** Tracks every request to the key-value store by its bytes, and how often it may be committed. */
 
-import { text } from "../../kv/store/requests.ts";
+import { text } from "../../store/machine/requests.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 
 interface Asked {

@@ -1,9 +1,9 @@
 /** The timer commands that the simulator accepts from a leader. */
 
 import { expect, test } from "vitest";
-import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { CommandBody } from "../../../src/kv/model.ts";
-import { put, remove, txn } from "../../kv/store/requests.ts";
+import { encodeCommand } from "../../../src/store/model/command-codec.ts";
+import type { CommandBody } from "../../../src/store/model/model.ts";
+import { put, remove, txn } from "../../store/machine/requests.ts";
 import { StoreOracle } from "./store-oracle.ts";
 
 function commit(bodies: readonly CommandBody[]): void {

@@ -1,18 +1,18 @@
 /** A reference implementation of the key-value store, which applies the same committed commands. */
 
-import { decodeAnswer, encodeAnswer } from "../../../src/kv/query-codec.ts";
-import { decodeCommand } from "../../../src/kv/command-codec.ts";
-import type { CommandResult } from "../../../src/kv/model.ts";
-import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
-import type { WatchEvent, WatchRequest } from "../../../src/kv/watch-model.ts";
-import { drawLeaseSequence } from "../../../src/kv/store/lease/leases.ts";
-import { liveRules, originRules } from "../../../src/kv/rules.ts";
-import type { Retention } from "../../../src/kv/retention.ts";
-import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";
+import { decodeAnswer, encodeAnswer } from "../../../src/store/model/query-codec.ts";
+import { decodeCommand } from "../../../src/store/model/command-codec.ts";
+import type { CommandResult } from "../../../src/store/model/model.ts";
+import type { Query, QueryAnswer } from "../../../src/store/model/query-model.ts";
+import type { WatchEvent, WatchRequest } from "../../../src/store/model/watch-model.ts";
+import { drawLeaseSequence } from "../../../src/store/machine/lease/leases.ts";
+import { liveRules, originRules } from "../../../src/store/model/rules.ts";
+import type { Retention } from "../../../src/store/model/retention.ts";
+import { decodeResult, encodeResult } from "../../../src/store/model/result-codec.ts";
 import { equalBytes } from "../../../src/support/bytes/compare.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
-import { range, text, watchOf } from "../../kv/store/requests.ts";
-import { ReferenceStore } from "../../kv/store/reference.ts";
+import { range, text, watchOf } from "../../store/machine/requests.ts";
+import { ReferenceStore } from "../../store/machine/reference.ts";
 import { Commands } from "./commands.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 

@@ -1,9 +1,9 @@
 /** Tests the checker of watches with messages that a watcher must not receive. */
 
 import { expect, test } from "vitest";
-import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { WatchEvent, WatchMessage } from "../../../src/kv/watch-model.ts";
-import { put, txn, watchOf } from "../../kv/store/requests.ts";
+import { encodeCommand } from "../../../src/store/model/command-codec.ts";
+import type { WatchEvent, WatchMessage } from "../../../src/store/model/watch-model.ts";
+import { put, txn, watchOf } from "../../store/machine/requests.ts";
 import { StoreOracle } from "./store-oracle.ts";
 import { WatchRecord } from "./watch-record.ts";
 

@@ -1,7 +1,7 @@
 /** Checks that a watcher receives each event of its keys once and in order, over all its connections. */
 
-import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/watch-model.ts";
-import { eventLine } from "../../kv/watch/watching.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/store/model/watch-model.ts";
+import { eventLine } from "../../store/machine/watch/watching.ts";
 import type { StoreOracle } from "./store-oracle.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 

@@ -1,7 +1,7 @@
 /** Tests both disks: a crash keeps exactly the durable transactions. */
 
 import { describe, expect, test } from "vitest";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import type { NodeStorage } from "../../../src/node/storage/storage.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Entry } from "../../../src/raft/entry.ts";

@@ -1,8 +1,8 @@
 /** Draws the origins of commands, and queries about them, without an influence on other random choices. */
 
-import type { Origin } from "../../../src/kv/model.ts";
-import type { Query } from "../../../src/kv/query-model.ts";
-import { bytes } from "../../kv/store/requests.ts";
+import type { Origin } from "../../../src/store/model/model.ts";
+import type { Query } from "../../../src/store/model/query-model.ts";
+import { bytes } from "../../store/machine/requests.ts";
 import { Random } from "../random.ts";
 import type { Settings } from "../settings.ts";
 import { plainKeys } from "./draw-requests.ts";

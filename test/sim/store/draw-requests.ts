@@ -1,8 +1,8 @@
 /** Draws random requests for clients of the whole key-value store. */
 
-import type { Command, CommandBody, Compare, LeaseId, Operation } from "../../../src/kv/model.ts";
-import type { Query } from "../../../src/kv/query-model.ts";
-import { bytes, increment, list, put, range, remove, txn } from "../../kv/store/requests.ts";
+import type { Command, CommandBody, Compare, LeaseId, Operation } from "../../../src/store/model/model.ts";
+import type { Query } from "../../../src/store/model/query-model.ts";
+import { bytes, increment, list, put, range, remove, txn } from "../../store/machine/requests.ts";
 import type { KeyValueCall } from "../../../src/linearizability/key-value-call.ts";
 import type { Random } from "../random.ts";
 import type { StoreSettings } from "../settings.ts";

@@ -1,10 +1,10 @@
 /** Translates the requests of simulated clients for the key-value store. */
 
-import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
-import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
-import { type Compare, fingerprintBytes, type Idempotency } from "../../../src/kv/model.ts";
-import { conditional, oneKey, putOperation, rangeOperation } from "../../../src/kv/operations.ts";
-import { decodeResult } from "../../../src/kv/result-codec.ts";
+import { decodeAnswer, encodeQuery } from "../../../src/store/model/query-codec.ts";
+import { decodeCommand, encodeCommand } from "../../../src/store/model/command-codec.ts";
+import { type Compare, fingerprintBytes, type Idempotency } from "../../../src/store/model/model.ts";
+import { conditional, oneKey, putOperation, rangeOperation } from "../../../src/store/model/operations.ts";
+import { decodeResult } from "../../../src/store/model/result-codec.ts";
 import type { Reading, StoreLanguage, Write, WriteResult } from "./language.ts";
 
 const encoder = new TextEncoder();

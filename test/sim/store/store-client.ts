@@ -1,11 +1,11 @@
 /** A client of the whole key-value store, with transactions, lists, leases, sessions and compactions. */
 
-import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
-import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { CommandResult, Item } from "../../../src/kv/model.ts";
-import type { Query } from "../../../src/kv/query-model.ts";
-import { decodeResult } from "../../../src/kv/result-codec.ts";
-import { text } from "../../kv/store/requests.ts";
+import { decodeAnswer, encodeQuery } from "../../../src/store/model/query-codec.ts";
+import { encodeCommand } from "../../../src/store/model/command-codec.ts";
+import type { CommandResult, Item } from "../../../src/store/model/model.ts";
+import type { Query } from "../../../src/store/model/query-model.ts";
+import { decodeResult } from "../../../src/store/model/result-codec.ts";
+import { text } from "../../store/machine/requests.ts";
 import { type Answer, Caller } from "../caller.ts";
 import type { StoreOracle } from "../check/store-oracle.ts";
 import { type History, isWriteKind, type Operation, type OperationKind } from "../history.ts";

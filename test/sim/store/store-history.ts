@@ -1,12 +1,12 @@
 /** The history of the keys that only clients change, for the linearizability checker. */
 
-import type { CommandResult, Item, OperationResult, TxnResult } from "../../../src/kv/model.ts";
-import type { QueryAnswer } from "../../../src/kv/query-model.ts";
+import type { CommandResult, Item, OperationResult, TxnResult } from "../../../src/store/model/model.ts";
+import type { QueryAnswer } from "../../../src/store/model/query-model.ts";
 import { checkLinearizability } from "../../../src/linearizability/check.ts";
 import type { Operation } from "../../../src/linearizability/history.ts";
 import type { KeyValueAnswer, KeyValueCall, Seen } from "../../../src/linearizability/key-value-call.ts";
 import { modelOfRevisions } from "../../../src/linearizability/key-value-model.ts";
-import { text } from "../../kv/store/requests.ts";
+import { text } from "../../store/machine/requests.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 
 /** Histories with many unknown outcomes that need more are too expensive. Almost none needs a hundredth of it. */

@@ -1,8 +1,8 @@
 /** A client that watches keys on a random node, and moves to another one when that fails. */
 
-import type { WatchRequest } from "../../../src/kv/watch-model.ts";
-import { decodeWatchMessage, encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
-import { watchOf } from "../../kv/store/requests.ts";
+import type { WatchRequest } from "../../../src/store/model/watch-model.ts";
+import { decodeWatchMessage, encodeWatchRequest } from "../../../src/store/model/watch-codec.ts";
+import { watchOf } from "../../store/machine/requests.ts";
 import { demand } from "../../../src/lab/checks/violation.ts";
 import { WatchRecord } from "../check/watch-record.ts";
 import type { Random } from "../random.ts";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { Cells } from "../disk/cells.ts";

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { readLogLimits, readRepair } from "../../../src/support/settings/env.ts";
-import { readHistoryLimit } from "../../../src/kv/retention.ts";
+import { readHistoryLimit } from "../../../src/store/model/retention.ts";
 import { readTiming } from "../../../src/support/settings/timing.ts";
 
 const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };

@@ -1,6 +1,6 @@
 /** Checks all promises at the end of a run. */
 
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import { generationOf } from "../../../src/node/storage/identity.ts";
 import { Breach, demand } from "../breach.ts";
 import { describe } from "../record.ts";

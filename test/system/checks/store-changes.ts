@@ -1,7 +1,7 @@
 /** Reads all changes from the history of a store, in order. */
 
-import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
-import type { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { encodeWatchRequest } from "../../../src/store/model/watch-codec.ts";
+import type { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import type { Sink } from "../../../src/node/contract/streams.ts";
 
 export interface Change {

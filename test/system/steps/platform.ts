@@ -2,8 +2,8 @@
 
 import { clock, drawSkewed } from "../../../src/emulator/network/rules.ts";
 import { clockMarginMsOf, readTiming } from "../../../src/support/settings/timing.ts";
-import { KeyValueNode } from "../../../src/kv-node.ts";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
+import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";

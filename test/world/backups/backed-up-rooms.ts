@@ -10,7 +10,7 @@ import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, Replicated } from "../../../src/index.ts";
 import { stubOf } from "../../../src/replicated/caller/stub.ts";
 import { scheduled } from "../../../src/deployment/scheduled.ts";
-import { FakeBucket } from "../../backup/fake-bucket.ts";
+import { FakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Actor } from "../../system/timeline.ts";
 import { PlainNamespace } from "../fleet/plain-objects.ts";

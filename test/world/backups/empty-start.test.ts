@@ -1,7 +1,7 @@
 /** Tests the law that an empty store never passes for one whose backup is in the bucket. */
 
 import { expect, test } from "vitest";
-import { FakeBucket } from "../../backup/fake-bucket.ts";
+import { FakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { day, inProject, type Reply, type World } from "../world.ts";

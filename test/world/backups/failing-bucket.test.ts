@@ -4,11 +4,11 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { otherBackupText } from "../../../src/backup/archive/archive.ts";
+import { otherBackupText } from "../../../src/store/backup/archive/archive.ts";
 import type { GroupState } from "../../../src/client/index.ts";
 import { Registry } from "../../../src/group/backups/registry.ts";
 import { replicate } from "../../../src/index.ts";
-import { FakeBucket, temporaryErrors } from "../../backup/fake-bucket.ts";
+import { FakeBucket, temporaryErrors } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";

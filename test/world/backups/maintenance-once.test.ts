@@ -1,7 +1,7 @@
 /** Tests that maintenance repeats no outside effect: neither the work of `once`, nor an effect that a backup has carried. */
 
 import { expect, test } from "vitest";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { AppWorker } from "../app-worker.ts";

@@ -9,7 +9,7 @@ import { groupOf } from "../../../src/replicated/calls/object-names.ts";
 import { residenceMethod } from "../../../src/replicated/transfer/residence.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Bucket, dayMs, PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";
 import { play } from "../world.ts";
 

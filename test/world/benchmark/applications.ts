@@ -1,7 +1,7 @@
 /** How long the calls of the shipped client and binding take, with targets that follow from the map. */
 
 import assert from "node:assert/strict";
-import type { Raft } from "../../../src/binding/entrypoint.ts";
+import type { Raft } from "../../../src/store/binding/entrypoint.ts";
 import type { RaftClient } from "../../../src/client/index.ts";
 import { distancesFrom, maps, type Place, placesOf, roundTripMs } from "../map.ts";
 import { type Conditions, every, type Figure, homeOfLeader, restMs, served } from "./scenes.ts";

@@ -2,7 +2,7 @@
 
 import { describe, expect, expectTypeOf, test } from "vitest";
 import type { LimitOptions, LimitResult } from "../../../src/client/index.ts";
-import type { ClusterMs, Update } from "../../../src/kv/model.ts";
+import type { ClusterMs, Update } from "../../../src/store/model/model.ts";
 import type { Client } from "../../system/client.ts";
 import { type Rule, visit } from "../figures/limits.ts";
 import { every } from "../benchmark/scenes.ts";

@@ -7,7 +7,7 @@ import { accountsOf } from "../../../docs/examples/accounts/accounts.ts";
 import { filesOf } from "../../../docs/examples/files/files.ts";
 import { type Job, queueOf } from "../../../docs/examples/jobs/queue.ts";
 import { type RaftClient, RaftAdmin, RaftError } from "../../../src/client/index.ts";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { extent, seeds } from "../../support/extent.ts";
 import { inScene, Scene } from "./calls-scene.ts";

@@ -7,7 +7,7 @@ import { readMembers } from "../../../src/support/settings/env.ts";
 import type { Sink } from "../../../src/node/contract/streams.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import type { Rule } from "../../system/network.ts";

@@ -1,7 +1,7 @@
 /** Tests the time of a project's groups after short faults. */
 
 import { expect, test } from "vitest";
-import { KeyValueNode } from "../../../src/kv-node.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import { profiles } from "../../../src/support/settings/timing.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { epochMs } from "../../system/timeline.ts";

@@ -2,7 +2,7 @@
 
 import { deserialize, serialize } from "node:v8";
 import { hash } from "node:crypto";
-import type { KeyValueNode } from "../../../src/kv-node.ts";
+import type { KeyValueNode } from "../../../src/store/node.ts";
 import { giveName, giveText } from "../../../src/replicated/calls/ids.ts";
 import { PlatformError } from "../../system/exchange.ts";
 import type { StoredObject } from "../../system/object.ts";

@@ -2,7 +2,7 @@
 
 import type { Env } from "../../../src/support/settings/env.ts";
 import { movable, replicate } from "../../../src/index.ts";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Actor } from "../../system/timeline.ts";
 import { type Place, placesOf } from "../map.ts";

@@ -6,7 +6,7 @@ import { allTables, exactlyOnce } from "../../../src/group/state-machines/exactl
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
-import { FakeBucket } from "../../backup/fake-bucket.ts";
+import { FakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import { Crashing, decode, encode, ids, inScene, type NodeClass, nodeClassOf, releasedBase } from "./scene.ts";

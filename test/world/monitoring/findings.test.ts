@@ -1,16 +1,16 @@
 /** Stages the cause of each finding of health, in an idle and in a busy group. */
 
 import { describe, expect, test } from "vitest";
-import { setMarks } from "../../../src/backup/archive/marks.ts";
-import { changeRecords } from "../../../src/backup/restore/target-records.ts";
+import { setMarks } from "../../../src/store/backup/archive/marks.ts";
+import { changeRecords } from "../../../src/store/backup/restore/target-records.ts";
 import type { DeploymentHealth, GroupState } from "../../../src/client/index.ts";
 import { groupTarget } from "../../../src/group/base/target.ts";
 import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
-import { noteBackups } from "../../../src/backup/archive/outcomes.ts";
+import { noteBackups } from "../../../src/store/backup/archive/outcomes.ts";
 import { type FindingCode, findingCodes, type Health } from "../../../src/deployment/health/findings.ts";
-import { StoreClient } from "../../../src/cluster/store/store.ts";
+import { StoreClient } from "../../../src/store/service/store.ts";
 import { presets } from "../../../src/config/defaults.ts";
-import { adding } from "../../../src/kv/restore-records.ts";
+import { adding } from "../../../src/store/model/restore-records.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { isLong } from "../../support/extent.ts";

@@ -2,13 +2,13 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
-import { runBackups } from "../../../src/backup/archive/schedule.ts";
+import { runBackups } from "../../../src/store/backup/archive/schedule.ts";
 import type { DeploymentHealth } from "../../../src/client/index.ts";
 import { announceHealth } from "../../../src/deployment/health/alerts.ts";
 import { askMonitor } from "../../../src/group/base/monitor.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { isLong } from "../../support/extent.ts";
 import { dollarsOf } from "../meter.ts";
 import { monitored, Operator } from "../monitored.ts";

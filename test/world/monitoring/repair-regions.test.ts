@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Health } from "../../../src/deployment/health/findings.ts";
-import { KeyValueNode } from "../../../src/kv-node.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import { internalPath, refusalStatus } from "../../../src/node/protocol/calls.ts";
 import { askStatus } from "../../../src/node/membership/member-record.ts";
 import { callObject } from "../../../src/node/transport/peer-calls.ts";

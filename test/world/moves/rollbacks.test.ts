@@ -1,7 +1,7 @@
 /** Tests the retries of writes after a rollback, and restores that were interrupted. */
 
 import { expect, test, vi } from "vitest";
-import { Importer } from "../../../src/backup/import/import.ts";
+import { Importer } from "../../../src/store/backup/import/import.ts";
 import type { RaftClient, RaftError } from "../../../src/client/index.ts";
 import { ApiError } from "../../../src/group/base/errors.ts";
 import { Random } from "../../sim/random.ts";

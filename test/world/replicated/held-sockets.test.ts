@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { replicas, replicate } from "../../../src/index.ts";
-import type { KeyValueNode } from "../../../src/kv-node.ts";
+import type { KeyValueNode } from "../../../src/store/node.ts";
 import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { extent, isLong } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -1,7 +1,7 @@
 /** Rooms and watches whose WebSockets stay open while their nodes leave memory. */
 
 import { replicas, replicate } from "../../../src/index.ts";
-import type { KeyValueNode } from "../../../src/kv-node.ts";
+import type { KeyValueNode } from "../../../src/store/node.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { type ClientSocket, ObjectSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
-import { drawId, drawSecret, writeToken } from "../../../src/cluster/access/secret.ts";
+import { drawId, drawSecret, writeToken } from "../../../src/store/service/access/secret.ts";
 import { isolateFetch } from "../benchmark/partitions.ts";
 import { inProject, minute } from "../world.ts";
 

@@ -1,7 +1,7 @@
 /** Tests the failover of one request whose many calls of the binding share its six calls to nodes. */
 
 import { expect, test } from "vitest";
-import type { Raft } from "../../../src/binding/entrypoint.ts";
+import type { Raft } from "../../../src/store/binding/entrypoint.ts";
 import type { RaftClient } from "../../../src/client/index.ts";
 import { AppWorker } from "../app-worker.ts";
 import { restMs } from "../benchmark/scenes.ts";

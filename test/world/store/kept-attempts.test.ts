@@ -1,7 +1,7 @@
 /** Tests late attempts at a leader that has left memory and continues its term. */
 
 import { expect, test } from "vitest";
-import { nameOfWrite } from "../../../src/cluster/base/idempotency.ts";
+import { nameOfWrite } from "../../../src/store/service/idempotency.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { inWorld, type World } from "../world.ts";

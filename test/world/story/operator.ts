@@ -2,7 +2,7 @@
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { maxDeferralMs } from "../../system/object.ts";
 import { hour, minute, play } from "../world.ts";
 import { roomOf } from "./rooms.ts";

@@ -9,9 +9,9 @@ import { connect, type ConnectOptions, type RaftClient } from "../../../src/clie
 import { type Layout, presets } from "../../../src/config/defaults.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, replicas, replicate, Replicated } from "../../../src/index.ts";
-import { KeyValueNode } from "../../../src/kv-node.ts";
-import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
-import { latin1FromBytes } from "../../../src/kv/key-text.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
+import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/store/model/private-keys.ts";
+import { latin1FromBytes } from "../../../src/store/model/key-text.ts";
 import { loadClient, loadRelease, loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { createProgram } from "../../../src/cli/program.ts";
 import { RaftClient } from "../../../src/client/client.ts";
-import { privateKinds } from "../../../src/kv/private-keys.ts";
+import { privateKinds } from "../../../src/store/model/private-keys.ts";
 import { isLong } from "../../support/extent.ts";
 import { tellStory } from "./operator.ts";
 import { exceptions } from "./transcript.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { RaftClient } from "../../../src/client/index.ts";
-import { authorRoot, escapedName, privateRoot } from "../../../src/kv/private-keys.ts";
+import { authorRoot, escapedName, privateRoot } from "../../../src/store/model/private-keys.ts";
 import { features, pay, type Revisit, type User } from "./features.ts";
 import type { Site } from "./site.ts";
 import type { Transcript } from "./transcript.ts";

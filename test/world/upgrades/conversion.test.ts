@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../src/client/index.ts";
-import { writtenRules } from "../../../src/kv/rules.ts";
+import { writtenRules } from "../../../src/store/model/rules.ts";
 import { extent } from "../../support/extent.ts";
 import { atSite } from "../moves/scene.ts";
 import { loadFormerCode, presentCode, type Site } from "../story/site.ts";

@@ -8,7 +8,7 @@
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
 import { connect, type Fetch, type RaftClient, type RaftError } from "../../../src/client/index.ts";
-import { KeyValueNode } from "../../../src/kv-node.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { extent } from "../../support/extent.ts";
 import { Isolate } from "../../system/isolate.ts";

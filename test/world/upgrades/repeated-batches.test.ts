@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
 import { connect, type Fetch, RaftError } from "../../../src/client/index.ts";
-import { KeyValueNode } from "../../../src/kv-node.ts";
-import { lineRunRules } from "../../../src/kv/rules.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
+import { lineRunRules } from "../../../src/store/model/rules.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { loadRelease, previousRelease } from "../../released/nodes.ts";

@@ -1,7 +1,7 @@
 /** Tests that 0.9.0 and today's code read each other's bodies, whether those travel in a header or not. */
 
 import { expect, test } from "vitest";
-import { KeyValueNode } from "../../../src/kv-node.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import { loadRelease } from "../../released/nodes.ts";
 import { begin, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

@@ -1,7 +1,7 @@
 /** Tests what health and errors say about formats and settings around an upgrade. */
 
 import { expect, test } from "vitest";
-import { KeyValueNode } from "../../../src/kv-node.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { monitored, type Operator } from "../monitored.ts";
 

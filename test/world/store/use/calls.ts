@@ -1,7 +1,7 @@
 /** The ordinary calls of the client and of etcd's API, and the rows that each takes on all nodes. */
 
 import { queueOf } from "../../../../docs/examples/jobs/queue.ts";
-import { KeyValueMachine } from "../../../../src/kv/machine.ts";
+import { KeyValueMachine } from "../../../../src/store/machine/machine.ts";
 import { RowCount, RowMeter } from "../../../support/row-meter.ts";
 import { restMs } from "../../benchmark/scenes.ts";
 import { inProject } from "../../world.ts";

@@ -1,0 +1,79 @@
+/**
+ * Ends the open connections of a token at the nodes that serve them.
+ *
+ * A node serves a WebSocket without the Worker, so it does not notice that a token was changed or deleted. If the
+ * request has the parameter `disconnect`, the routes for tokens therefore call the nodes of each group that the token
+ * could use.
+ */
+
+import { internalPath } from "../../../../node/protocol/calls.ts";
+import { mapInLanes } from "../../../../support/memory/lanes.ts";
+import { Deadline, pause } from "../../../../support/time/time.ts";
+import { hasGroup, openingAgeMs } from "../../access/access.ts";
+import type { ClusterClient } from "../../../../group/client/cluster-client.ts";
+import { ignoring } from "../../../../group/base/errors.ts";
+import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
+import { tellNodes } from "../../../../group/members/node-status.ts";
+import type { Target } from "../../../../group/base/target.ts";
+
+/** How long to wait for a connection that was authorized just before the change, and is still on its way to a node. */
+const travelMs = 250;
+const maxNodeMs = 2000;
+const pageGroups = 1000;
+/** How many groups are called at the same time. */
+const parallelGroups = 16;
+
+/**
+ * Call it after the token's record has changed. Its clients then open new connections, which are checked against the new record.
+ * Returns the nodes that did not confirm as `group/node`, and the groups for which the target's time was too short.
+ *
+ * @param groups the names and patterns of the groups that the token could use
+ */
+export async function disconnectToken(
+  cluster: ClusterClient,
+  { env, members, timeoutMs, keepAlive }: Target,
+  id: string,
+  groups: readonly string[],
+): Promise<readonly string[]> {
+  // Until this pause has passed, an isolate may still authorize a new connection with its cached copy of the former
+  // record.
+  await pause(openingAgeMs + travelMs);
+  const deadline = new Deadline(timeoutMs);
+  const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
+  const waiting: string[] = [];
+  let after: string | null = null;
+  do {
+    // Only groups in the directory are called, because a call to any other name would create a group.
+    const page: GroupPage = await directory.page("present", after, pageGroups);
+    waiting.push(...page.groups.filter((group) => hasGroup({ groups }, group)));
+    after = page.next;
+  } while (after !== null);
+  const targetOf = (group: string): Target => ({ env, members, group, timeoutMs: maxNodeMs });
+  const isAlone = waiting.length === 1;
+  const unreached: string[] = [];
+  while (waiting.length > 0 && deadline.remainingMs > 0) {
+    const targets = waiting.splice(0, parallelGroups).map(targetOf);
+    unreached.push(...(await Promise.all(targets.map((target) => disconnectInGroup(cluster, target, id)))).flat());
+  }
+  if (isAlone) return [...unreached, ...waiting];
+  // The platform queues all but six calls, so those to healthy nodes may have timed out behind others.
+  const silent = new Set<string>();
+  const repeat = async (name: string): Promise<readonly string[]> => {
+    const [group = "", node] = name.split("/");
+    if (node === undefined || silent.has(node) || deadline.remainingMs <= 0) return [name];
+    const missed = await tellNodes(cluster, targetOf(group), [node], internalPath.disconnect, id);
+    for (const one of missed) silent.add(one);
+    return missed.map(() => name);
+  };
+  return [...(await mapInLanes(unreached, repeat, { maxLanes: 6 })).flat(), ...waiting];
+}
+
+async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
+  // The statuses name the present members.
+  const asked = await cluster.callAll(target, internalPath.status, maxNodeMs).catch(ignoring("overloaded"));
+  // If the status calls were refused as `overloaded`, the known members are called anyway. Otherwise the token's holder
+  // could keep its streams open by sending many requests.
+  const nodes = (asked?.map(({ member }) => member) ?? cluster.members(target)).map((member) => member.id);
+  const missed = await tellNodes(cluster, target, nodes, internalPath.disconnect, id);
+  return asked === undefined ? [target.group] : missed.map((node) => `${target.group}/${node}`);
+}
