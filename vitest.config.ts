@@ -11,7 +11,7 @@ import { newProjectVariables } from "./test/support/new-project.ts";
 const simulated = [
   "test/fuzz/fuzz.test.ts",
   "test/released/**/*.test.ts",
-  "test/replicated/simulation/**/*.test.ts",
+  "test/classes/simulation/**/*.test.ts",
   "test/system/**/*.test.ts",
   "test/world/**/*.test.ts",
 ];

@@ -8,7 +8,7 @@ import { buildLiveModule } from "./lib/live-module.ts";
 
 const text = JSON.stringify(await buildLiveModule());
 writeFileSync(
-  resolve(projectPath, "src/replicated/sockets/live-module.ts"),
-  `/** \`src/live/index.ts\` as plain JavaScript, written by \`scripts/build-live-module.ts\`. */\n\nexport const liveModule =\n  ${text};\n`,
+  resolve(projectPath, "src/classes/sockets/live-module.ts"),
+  `/** \`src/classes/live/index.ts\` as plain JavaScript, written by \`scripts/build-live-module.ts\`. */\n\nexport const liveModule =\n  ${text};\n`,
 );
 await stopBundler();

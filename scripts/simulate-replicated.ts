@@ -16,8 +16,8 @@ const { values } = parseArgs({
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
 const all = {
-  methods: await import("../test/replicated/simulation/run.ts"),
-  waiting: await import("../test/replicated/simulation/waiting/run.ts"),
+  methods: await import("../test/classes/simulation/run.ts"),
+  waiting: await import("../test/classes/simulation/waiting/run.ts"),
 };
 const kinds = Object.entries(all).filter(([kind]) => kind === (values.only ?? kind));
 if (kinds.length === 0) throw new Error(`--only takes ${Object.keys(all).join(" or ")}`);

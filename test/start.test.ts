@@ -37,7 +37,7 @@ const usesBinding = `
 test.each([
   [
     "only the binding",
-    ["src/store/etcd/", "src/store/backup/", "src/replicated/", "src/store/http/openapi/", "node_modules/jose/"],
+    ["src/store/etcd/", "src/store/backup/", "src/classes/", "src/store/http/openapi/", "node_modules/jose/"],
     usesBinding,
   ],
 ])("a Worker that uses %s bundles nothing of %j", async (_, unused, worker) => {

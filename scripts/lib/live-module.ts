@@ -6,7 +6,7 @@ import { projectPath } from "./deployment.ts";
 export async function buildLiveModule(): Promise<string> {
   const result = await build({
     absWorkingDir: projectPath,
-    entryPoints: ["src/live/index.ts"],
+    entryPoints: ["src/classes/live/index.ts"],
     bundle: true,
     write: false,
     minify: true,

@@ -6,7 +6,7 @@ export * from "../../src/adapters/better-auth.ts";
 export * from "../../src/adapters/hono.ts";
 export * from "../../src/adapters/unstorage.ts";
 export * from "../../src/config/index.ts";
-export * from "../../src/live/index.ts";
+export * from "../../src/classes/live/index.ts";
 
 // The build writes `durable-raft/console`, so that module has no source to read.
 /** The files of the console, for the option `console` of `mountStore` and `withMount`. See docs/start/mount.md. */

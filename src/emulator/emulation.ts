@@ -8,9 +8,9 @@
 import type { Env } from "../support/settings/env.ts";
 import type { KeyValueNode } from "../store/node.ts";
 import { ReplicatedObject, runningNode } from "../node/replicated-object.ts";
-import { ClassObject } from "../replicated/class-object.ts";
-import { Replicated } from "../replicated/replicated.ts";
-import { Wrapped } from "../replicated/replicate.ts";
+import { ClassObject } from "../classes/class-object.ts";
+import { Replicated } from "../classes/replicated.ts";
+import { Wrapped } from "../classes/replicate.ts";
 
 /** Any class of nodes. The wrappers use only what `ReplicatedObject` has. */
 export type NodeClass = typeof KeyValueNode;

@@ -7,7 +7,7 @@
 
 import type { Env } from "../support/settings/env.ts";
 import { internalOrigin } from "../node/protocol/calls.ts";
-import { meetMethod } from "../replicated/codec/claim.ts";
+import { meetMethod } from "../classes/codec/claim.ts";
 
 export interface PeerCall {
   /** The name of the peer's object. */

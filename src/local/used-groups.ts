@@ -1,7 +1,7 @@
 /** Finds the group that a test means, because a fault in any other group would let the test pass without proving anything. */
 
 import type { UsedGroup } from "../emulator/control-path.ts";
-import { groupOf } from "../replicated/calls/object-names.ts";
+import { groupOf } from "../classes/calls/object-names.ts";
 import { type Address, control } from "./control.ts";
 import { print } from "./start-messages.ts";
 

@@ -1,7 +1,7 @@
 /** Tests that `live` reconnects and reports its state, whatever its WebSocket and its handlers do. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { live } from "../../src/live/index.ts";
+import { live } from "../../src/classes/live/index.ts";
 
 const sockets: Socket[] = [];
 

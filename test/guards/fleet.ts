@@ -4,7 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const scene = ["world/fleet/fleet", "rooms keep their writes"] as const;
 
-export const folder = "replicated/transfer";
+export const folder = "classes/transfer";
 
 export const guards: Readonly<Record<string, Guard>> = {
   "values move back": ["plain-copy", "putValues(kv, page);", "continue;", ...scene],

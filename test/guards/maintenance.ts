@@ -4,9 +4,9 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const [file, backups] = ["world/backups/maintenance", "world/backups/object-backups"];
 const [held, code, notices] = [
-  "replicated/effects/paused-work",
-  "replicated/wrapped/waiting-code",
-  "replicated/transfer/change-notices",
+  "classes/effects/paused-work",
+  "classes/wrapped/waiting-code",
+  "classes/transfer/change-notices",
 ];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -21,15 +21,15 @@ export const guards: Readonly<Record<string, Guard>> = {
     "closes a socket",
   ],
   "held socket stays": [
-    "replicated/wrapped/waiting-engine",
+    "classes/wrapped/waiting-engine",
     "areObjectsClosed(host.env)",
     "false",
     file,
     "closes a socket",
   ],
-  "live socket stays": ["replicated/class-object", "areObjectsClosed(this.env)", "false", file, "closes a socket"],
+  "live socket stays": ["classes/class-object", "areObjectsClosed(this.env)", "false", file, "closes a socket"],
   "socket of the store stays": ["store/node", "isInMaintenance(this.env)", "false", file, "the store closes"],
-  "late caller writes": ["replicated/machine/closed-calls", "isClosed?.() !== true", "true", file, "refuses a caller"],
+  "late caller writes": ["classes/machine/closed-calls", "isClosed?.() !== true", "true", file, "refuses a caller"],
   "refusal uses up retries": [code, "isMaintenanceRefusal(error)", "false", file, "no retries"],
   "last retry is used up": [code, "this.host.isStoreClosed", "false", file, "last retry"],
   "move leaves effects": [notices, "object.isClosed?.() === true", "false", backups, "pending effects"],

@@ -5,7 +5,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 const stories = ["e2e/wrapped/random-stories", "format .?0.5"] as const;
 const oldest = ["e2e/wrapped/random-stories", "oldest"] as const;
 
-export const folder = "replicated";
+export const folder = "classes";
 
 export const guards: Readonly<Record<string, Guard>> = {
   "listener reaches the next instance": ["class-host", "life && ownContext(ctx, life)", "life && ctx", ...stories],

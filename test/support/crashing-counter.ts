@@ -1,7 +1,7 @@
 /** The example of a counter, with nodes that crash on demand. */
 
 import { Counter } from "../../docs/examples/src/counter.ts";
-import type { Connection } from "../../src/replicated/sockets/presence.ts";
+import type { Connection } from "../../src/classes/sockets/presence.ts";
 import type { Env } from "../../docs/examples/src/env.ts";
 import worker from "../../docs/examples/src/worker.ts";
 

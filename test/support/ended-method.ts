@@ -1,8 +1,8 @@
 /** A Worker whose replicated class has methods that the runtime ends without `finally`. */
 
 import { DurableObject } from "cloudflare:workers";
-import { replicas } from "../../src/replicated/caller/replicas.ts";
-import { Replicated } from "../../src/replicated/replicated.ts";
+import { replicas } from "../../src/classes/caller/replicas.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 interface Env {
   readonly TALLY: DurableObjectNamespace<Tally>;

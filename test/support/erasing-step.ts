@@ -1,6 +1,6 @@
 /** An argument with which the library's method `#import` would delete all stored values of an object. */
 
-import { valuesShape } from "../../src/replicated/transfer/plain-values.ts";
-import { pageOf } from "../../src/replicated/transfer/table-pages.ts";
+import { valuesShape } from "../../src/classes/transfer/plain-values.ts";
+import { pageOf } from "../../src/classes/transfer/table-pages.ts";
 
 export const erasingStep = { ...pageOf(valuesShape, null, null, []), copy: 1 };

@@ -48,8 +48,8 @@ export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>
 
   async replicated() {
     provideWorkerdModules();
-    const { allMutants, sampledMutants } = await import("../replicated/simulation/all-mutants.ts");
-    const { mutantSeeds: seeds } = await import("../replicated/simulation/mutant-seeds.ts");
+    const { allMutants, sampledMutants } = await import("../classes/simulation/all-mutants.ts");
+    const { mutantSeeds: seeds } = await import("../classes/simulation/mutant-seeds.ts");
     const searches = searchesOf(allMutants, sampledMutants, (mutant, limits) => {
       return findAndConfirm(mutant, mutant.trial, limits);
     });

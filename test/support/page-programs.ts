@@ -34,7 +34,7 @@ export async function compileInNewProject(folder: string, files: Readonly<Record
     "./config": "./src/config/index.ts",
     "./console": "./console.d.ts",
     "./hono": "./src/adapters/hono.ts",
-    "./live": "./src/live/index.ts",
+    "./live": "./src/classes/live/index.ts",
     "./testing": "./src/local/testing.ts",
     "./unstorage": "./src/adapters/unstorage.ts",
   };

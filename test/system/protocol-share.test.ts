@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { deployedProtocol, type Timing } from "../../src/support/settings/timing.ts";
 import { drawUpgradeSettings } from "../released/upgrade-run.ts";
-import { timingOf } from "../replicated/simulation/application.ts";
+import { timingOf } from "../classes/simulation/application.ts";
 import { drawSettings as drawCoreSettings } from "../sim/draw-settings.ts";
 import { adjust } from "./plot.ts";
 import { drawPlotOf } from "./run.ts";

@@ -1,6 +1,6 @@
 /** The platform's RPC over the simulated network, in which functions and `RpcTarget`s travel as stubs. */
 
-import { isReference } from "../../src/replicated/base/runtime.ts";
+import { isReference } from "../../src/classes/base/runtime.ts";
 import { type Callee, connectionLost, exchange, type Runtime, send, type Server } from "./exchange.ts";
 import { VirtualResponse } from "./http.ts";
 

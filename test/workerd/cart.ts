@@ -1,6 +1,6 @@
 /** An ordinary class whose objects are replicated. */
 
-import { Replicated } from "../../src/replicated/replicated.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 export class Cart extends Replicated {
   static override readonly reads = ["total", "items", "next"];

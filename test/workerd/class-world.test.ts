@@ -3,7 +3,7 @@
 import { abortAllDurableObjects, runInDurableObject } from "cloudflare:test";
 import { env as bindings } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { groupOf } from "../../src/replicated/calls/object-names.ts";
+import { groupOf } from "../../src/classes/calls/object-names.ts";
 import { type Kept, LAB, type Lab, lab } from "./lab.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

@@ -4,7 +4,7 @@ import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:wo
 import { keepAliveOf } from "../../src/store/http/group-request.ts";
 import { type ChunkWriter, GatedStreams } from "../../src/node/streams/gated-streams.ts";
 import { callContext, tellsCallersApart } from "../../src/support/platform/observed.ts";
-import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
+import { type Replica, replicas } from "../../src/classes/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 
 type Context = Pick<ExecutionContext, "waitUntil">;

@@ -1,6 +1,6 @@
 /** What people do with the tables of plain objects, as methods of a replicated one. */
 
-import { Replicated } from "../../src/replicated/replicated.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 export type Storage = Pick<DurableObjectStorage, "transactionSync"> & { readonly sql: Pick<SqlStorage, "exec"> };
 

@@ -1,8 +1,8 @@
 /** A replicated class whose tables and methods each test provides. */
 
 import { env as bindings } from "cloudflare:workers";
-import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
-import { Replicated } from "../../src/replicated/replicated.ts";
+import { type Replica, replicas } from "../../src/classes/caller/replicas.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 /** What the class has kept from its constructor. */
 export interface Kept {

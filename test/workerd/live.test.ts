@@ -3,9 +3,9 @@
 import { evictDurableObject, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import type { ConnectOptions } from "../../src/replicated/sockets/connect.ts";
-import { liveModule } from "../../src/replicated/sockets/live-module.ts";
-import { replicas } from "../../src/replicated/caller/replicas.ts";
+import type { ConnectOptions } from "../../src/classes/sockets/connect.ts";
+import { liveModule } from "../../src/classes/sockets/live-module.ts";
+import { replicas } from "../../src/classes/caller/replicas.ts";
 import type { Room } from "./room.ts";
 import { eventually } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";

@@ -3,7 +3,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { replicas } from "../../src/replicated/caller/replicas.ts";
+import { replicas } from "../../src/classes/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

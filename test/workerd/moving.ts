@@ -1,7 +1,7 @@
 /** A plain object with a guard for its move, which writes at each start as a migrator may. */
 
 import { DurableObject } from "cloudflare:workers";
-import { guardMove, movedTo } from "../../src/replicated/transfer/moved-object.ts";
+import { guardMove, movedTo } from "../../src/classes/transfer/moved-object.ts";
 
 export const movingTables = "CREATE TABLE IF NOT EXISTS starts (at); CREATE TABLE IF NOT EXISTS notes (text)";
 

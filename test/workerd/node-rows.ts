@@ -2,7 +2,7 @@
 
 import { runInDurableObject } from "cloudflare:test";
 import { expect } from "vitest";
-import { exactRows } from "../replicated/copies.ts";
+import { exactRows } from "../classes/copies.ts";
 
 /**
  * Returns the rows after all calls that have returned, and expects each node to have them. The leader answers a call before it applies it,

@@ -3,7 +3,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { PlainInstance } from "../../src/replicated/movable/plain-instance.ts";
+import { PlainInstance } from "../../src/classes/movable/plain-instance.ts";
 import { blockEndsLater, knownLength } from "../../src/support/platform/observed.ts";
 import type { GateEnv, Gateless } from "./gate-objects.ts";
 

@@ -3,9 +3,9 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { replicas } from "../../src/replicated/caller/replicas.ts";
-import { exactRows } from "../replicated/copies.ts";
-import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
+import { replicas } from "../../src/classes/caller/replicas.ts";
+import { exactRows } from "../classes/copies.ts";
+import { drawStatement, ordinarySchema } from "../classes/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";
 import { LAB, lab } from "./lab.ts";
 import { rowsOf } from "./node-rows.ts";

@@ -6,7 +6,7 @@ import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { int, sqliteTable, text } from "drizzle-orm/sqlite-core";
 import { type Generated, Kysely, Migrator, sql } from "kysely";
 import { DODialect } from "kysely-do";
-import { Replicated } from "../../src/replicated/replicated.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 const users = sqliteTable("users", {
   id: int().primaryKey({ autoIncrement: true }),

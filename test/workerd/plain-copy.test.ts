@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
 import { groupTarget } from "../../src/group/base/target.ts";
 import { groupEnvironment } from "../../src/group/client/binding-clients.ts";
-import { copyToPlain } from "../../src/replicated/transfer/plain-copy.ts";
+import { copyToPlain } from "../../src/classes/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
 import { reset } from "../../src/local/plugin-reset.ts";
 

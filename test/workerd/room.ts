@@ -1,8 +1,8 @@
 /** A replicated class with connections: a chat room. */
 
-import type { Connection } from "../../src/replicated/sockets/presence.ts";
-import { Replicated } from "../../src/replicated/replicated.ts";
-import type { Replica } from "../../src/replicated/caller/replicas.ts";
+import type { Connection } from "../../src/classes/sockets/presence.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
+import type { Replica } from "../../src/classes/caller/replicas.ts";
 
 interface User {
   readonly name: string;

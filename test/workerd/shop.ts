@@ -1,7 +1,7 @@
 /** Replicated objects that reach outside of themselves, and the services that they call. */
 
-import type { EffectResult, FetchAnswer } from "../../src/replicated/effects/effect.ts";
-import { Replicated } from "../../src/replicated/replicated.ts";
+import type { EffectResult, FetchAnswer } from "../../src/classes/effects/effect.ts";
+import { Replicated } from "../../src/classes/replicated.ts";
 
 export class Shop extends Replicated {
   static override readonly reads = ["events"];

@@ -4,7 +4,7 @@
  * Many `RAFT_…` variables are read only when some request needs them, so an invalid one could go unnoticed for long.
  */
 
-import { movingBack } from "../../settings/moves.ts";
+import { movingBack } from "../../classes/base/move-back.ts";
 import * as settings from "../../support/settings/env.ts";
 import { isObject } from "../../support/json/json.ts";
 import { settingError, type Warn } from "../../support/settings/setting-error.ts";

@@ -28,7 +28,7 @@ import { boundClasses, classBindings, hasObjects } from "./classes.ts";
 import { type Env, hasStore, nodesOf } from "../../support/settings/env.ts";
 import type { GroupKind } from "../../node/protocol/calls.ts";
 import { clientOf, groupEnvironment, hasClient } from "../../group/client/binding-clients.ts";
-import { groupOf, isHashedName } from "../../replicated/calls/object-names.ts";
+import { groupOf, isHashedName } from "../../classes/calls/object-names.ts";
 
 /** An existing group, with the client that reaches it. */
 export interface NamedGroup {

@@ -3,8 +3,8 @@
 import type { Target } from "../../group/base/target.ts";
 import type { ObjectEntry } from "../../node/registry/entries.ts";
 import type { NoticeKey } from "../../node/protocol/machine-exports.ts";
-import type { BackupStatus } from "../../replicated/base/replicated-class.ts";
-import type { ObjectRestoreChoice } from "../../replicated/transfer/restore.ts";
+import type { BackupStatus } from "../../classes/base/replicated-class.ts";
+import type { ObjectRestoreChoice } from "../../classes/transfer/restore.ts";
 
 export type OpenBackup = () => Promise<ReadableStream<Uint8Array>>;
 

@@ -15,11 +15,11 @@ import { ignoring } from "../../group/base/errors.ts";
 import type { Registry } from "../../group/backups/registry.ts";
 import type { Notice, ObjectBackup } from "../../node/registry/entries.ts";
 import type { Target } from "../../group/base/target.ts";
-import type { BackupStatus } from "../../replicated/base/replicated-class.ts";
-import { thrownText } from "../../replicated/base/thrown-text.ts";
-import { idOf, isUnique } from "../../replicated/calls/ids.ts";
-import { plainGroupOf } from "../../replicated/calls/object-names.ts";
-import { otherExportText } from "../../replicated/transfer/export-cut.ts";
+import type { BackupStatus } from "../../classes/base/replicated-class.ts";
+import { thrownText } from "../../classes/base/thrown-text.ts";
+import { idOf, isUnique } from "../../classes/calls/ids.ts";
+import { plainGroupOf } from "../../classes/calls/object-names.ts";
+import { otherExportText } from "../../classes/transfer/export-cut.ts";
 import type { BackupKind, Cover } from "./backup-kind.ts";
 
 export interface BackupJob {

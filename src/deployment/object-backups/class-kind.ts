@@ -2,16 +2,16 @@
 
 import { ApiError } from "../../group/base/errors.ts";
 import { putStream } from "../../group/backups/export-bucket.ts";
-import { thrownText } from "../../replicated/base/thrown-text.ts";
-import { withName } from "../../replicated/calls/object-calls.ts";
+import { thrownText } from "../../classes/base/thrown-text.ts";
+import { withName } from "../../classes/calls/object-calls.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
-import { plainGroupOf } from "../../replicated/calls/object-names.ts";
-import { decodeResult } from "../../replicated/codec/call-codec.ts";
-import { encodeBackupBegin } from "../../replicated/transfer/change-notices.ts";
-import { haveSamePages } from "../../replicated/transfer/export-format.ts";
-import { exportStream } from "../../replicated/transfer/export-stream.ts";
-import { offerName, readBackupStatus } from "../../replicated/transfer/registration.ts";
-import { restoreObject } from "../../replicated/transfer/restore.ts";
+import { plainGroupOf } from "../../classes/calls/object-names.ts";
+import { decodeResult } from "../../classes/codec/call-codec.ts";
+import { encodeBackupBegin } from "../../classes/transfer/change-notices.ts";
+import { haveSamePages } from "../../classes/transfer/export-format.ts";
+import { exportStream } from "../../classes/transfer/export-stream.ts";
+import { offerName, readBackupStatus } from "../../classes/transfer/registration.ts";
+import { restoreObject } from "../../classes/transfer/restore.ts";
 import type { BackupKind } from "./backup-kind.ts";
 
 export const classKind: BackupKind = {

@@ -21,7 +21,7 @@ import { exportFormats } from "../../group/backups/export-frames.ts";
 import { type Target, within } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
-import { plainGroupOf } from "../../replicated/calls/object-names.ts";
+import { plainGroupOf } from "../../classes/calls/object-names.ts";
 import type { BackupKind } from "./backup-kind.ts";
 import { classKind } from "./class-kind.ts";
 import { machineKind } from "./machine-kind.ts";

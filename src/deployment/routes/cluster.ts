@@ -12,7 +12,7 @@ import { probe } from "../../store/model/operations.ts";
 import { encodeQuery } from "../../store/model/query-codec.ts";
 import { chooseNode } from "../../group/state-machines/choose-node.ts";
 import { recoveryConfirmation } from "../../node/protocol/membership.ts";
-import { classProbe } from "../../replicated/caller/admin.ts";
+import { classProbe } from "../../classes/caller/admin.ts";
 import { isBoundName } from "../../group/base/group-name.ts";
 import { type AnyGroupRequest, anyGroupResource } from "../lookup/any-group.ts";
 import { describeGroup } from "../health/group-status.ts";

@@ -27,9 +27,9 @@ import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.
 import { defaultTimeoutMs, type Target, within } from "../../group/base/target.ts";
 import { getStream } from "../../group/backups/export-bucket.ts";
 import { hasStore } from "../../support/settings/env.ts";
-import { classTarget } from "../../replicated/calls/deployment.ts";
+import { classTarget } from "../../classes/calls/deployment.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
-import { groupOf, isHashedName, plainGroupOf } from "../../replicated/calls/object-names.ts";
+import { groupOf, isHashedName, plainGroupOf } from "../../classes/calls/object-names.ts";
 import { requireOperator } from "../lookup/any-group.ts";
 import { backupFailed } from "../health/group-status.ts";
 import { exportParts } from "../tables/dump/export-parts.ts";

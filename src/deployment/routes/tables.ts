@@ -9,8 +9,8 @@ import { plainResource, streamResource } from "../../store/http/routes/resource.
 import { decodeHex } from "../../support/bytes/hex.ts";
 import { ApiError, withPeriod } from "../../group/base/errors.ts";
 import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";
-import { thrownText } from "../../replicated/base/thrown-text.ts";
-import { valuesTable } from "../../replicated/tables/stored-values.ts";
+import { thrownText } from "../../classes/base/thrown-text.ts";
+import { valuesTable } from "../../classes/tables/stored-values.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import { addressBoundGroup, type AnyGroupRequest, anyGroupRequest } from "../lookup/any-group.ts";
 import { type DumpPart, sqlDump } from "../tables/dump/sql-dump.ts";

@@ -8,7 +8,7 @@
 
 import { ApiError } from "../../group/base/errors.ts";
 import { exportGroup } from "../../group/state-machines/export.ts";
-import { exportStream } from "../../replicated/transfer/export-stream.ts";
+import { exportStream } from "../../classes/transfer/export-stream.ts";
 import { isLocalName } from "../../support/sql/own-names.ts";
 import { decodePage } from "../../support/sql/page-codec.ts";
 import { copyColumn, originalOf } from "../../support/sql/virtual-rows.ts";

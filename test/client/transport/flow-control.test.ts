@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect } from "../../../src/client/index.ts";
-import { live } from "../../../src/live/index.ts";
+import { live } from "../../../src/classes/live/index.ts";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";

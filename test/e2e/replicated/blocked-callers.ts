@@ -1,8 +1,8 @@
 /** Plain objects that call a replicated one while their input gates are closed. */
 
 import { DurableObject } from "cloudflare:workers";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
-import { Replicated } from "../../../src/replicated/replicated.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
 
 export { KeyValueNode } from "../../../src/store/node.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { live } from "../../../src/live/index.ts";
+import { live } from "../../../src/classes/live/index.ts";
 import { withCalmTiming } from "../../../src/local/calm-timing.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
 

@@ -6,7 +6,7 @@ import { WebSocket } from "undici";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { withCalmTiming } from "../../../src/local/calm-timing.ts";
 import { startWorkers } from "../../../src/local/local-worker.ts";
-import { live, type LiveConnection, LiveError } from "../../../src/live/index.ts";
+import { live, type LiveConnection, LiveError } from "../../../src/classes/live/index.ts";
 import { patience } from "../patience.ts";
 
 let miniflare: Miniflare;

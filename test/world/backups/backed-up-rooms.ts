@@ -8,7 +8,7 @@ import { createProgram } from "../../../src/cli/program.ts";
 import { Output } from "../../../src/cli/terminal/output.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, Replicated } from "../../../src/index.ts";
-import { stubOf } from "../../../src/replicated/caller/stub.ts";
+import { stubOf } from "../../../src/classes/caller/stub.ts";
 import { scheduled } from "../../../src/deployment/scheduled.ts";
 import { FakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { type ObjectAdmin, Replicated, replicate } from "../../../src/index.ts";
 import { loadReplicated } from "../../released/nodes.ts";
-import { exactRows } from "../../replicated/copies.ts";
+import { exactRows } from "../../classes/copies.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { play } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Tests long writes in a group whose near voters commit faster than its far one receives. */
 
 import { expect, test } from "vitest";
-import { Replicated } from "../../../src/replicated/replicated.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
 import { begin, served } from "../benchmark/scenes.ts";
 import { type cartClass, User } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

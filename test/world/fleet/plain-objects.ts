@@ -3,7 +3,7 @@
 import { deserialize, serialize } from "node:v8";
 import { hash } from "node:crypto";
 import type { KeyValueNode } from "../../../src/store/node.ts";
-import { giveName, giveText } from "../../../src/replicated/calls/ids.ts";
+import { giveName, giveText } from "../../../src/classes/calls/ids.ts";
 import { PlatformError } from "../../system/exchange.ts";
 import type { StoredObject } from "../../system/object.ts";
 import { epochMs } from "../../system/timeline.ts";

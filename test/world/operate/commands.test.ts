@@ -5,8 +5,8 @@ import { describeOperations } from "../../../src/deployment/openapi/document.ts"
 import type { Cost, GroupState } from "../../../src/client/index.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { nodeStarted, ReplicatedObject } from "../../../src/node/replicated-object.ts";
-import { uniqueName } from "../../../src/replicated/calls/ids.ts";
-import { groupOf } from "../../../src/replicated/calls/object-names.ts";
+import { uniqueName } from "../../../src/classes/calls/ids.ts";
+import { groupOf } from "../../../src/classes/calls/object-names.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { decode, ids } from "../machines/scene.ts";
 import { inWorker, type ThreeKinds } from "./three-kinds.ts";

@@ -1,7 +1,7 @@
 /** Tests calls of a replicated object whose nodes run two versions of its class. */
 
 import { expect, test } from "vitest";
-import { Replicated } from "../../../src/replicated/replicated.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
 import { isLong, seeds } from "../../support/extent.ts";
 import { served } from "../benchmark/scenes.ts";
 import { type cartClass, User } from "../user.ts";

@@ -1,8 +1,8 @@
 /** Tests replicated objects whose methods write more than their disks hold. */
 
 import { describe, expect, test } from "vitest";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
-import { Replicated } from "../../../src/replicated/replicated.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
 import { isLong } from "../../support/extent.ts";
 import type { cartClass } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

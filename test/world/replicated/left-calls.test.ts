@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { CallBudget } from "../../../src/node/transport/call-budget.ts";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
-import { Replicated } from "../../../src/replicated/replicated.ts";
-import { stubOf } from "../../../src/replicated/caller/stub.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
+import { stubOf } from "../../../src/classes/caller/stub.ts";
 import { extent } from "../../support/extent.ts";
 import { begin, restMs } from "../benchmark/scenes.ts";
 import { cartClass, User } from "../user.ts";

@@ -1,9 +1,9 @@
 /** Tests that the long waits of a wrapped class and the work of Raft do not disturb each other, under the rules of Cloudflare's network. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
-import { replicate, type Wrapped } from "../../../src/replicated/replicate.ts";
-import { LeftCalls } from "../../../src/replicated/sandbox/deferred-call-queue.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
+import { replicate, type Wrapped } from "../../../src/classes/replicate.ts";
+import { LeftCalls } from "../../../src/classes/sandbox/deferred-call-queue.ts";
 import { callers } from "../map.ts";
 import { begin } from "../benchmark/scenes.ts";
 import { type cartClass, User } from "../user.ts";

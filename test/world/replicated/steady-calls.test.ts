@@ -1,7 +1,7 @@
 /** Tests steady calls of replicated objects while a region begins to hang. */
 
 import { expect, test, vi } from "vitest";
-import { ClassMachine } from "../../../src/replicated/machine/class-machine.ts";
+import { ClassMachine } from "../../../src/classes/machine/class-machine.ts";
 import { extent, seeds } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { begin } from "../benchmark/scenes.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { allTables, raftGroup, Replicated, ReplicatedObject, type Sql, type StateMachine } from "../../../src/index.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Isolate } from "../../system/isolate.ts";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
 import type { cartClass } from "../user.ts";
 import { inWorld } from "../world.ts";
 

@@ -1,9 +1,9 @@
 /** Tests that the concurrent calls of one stub share round trips, and still take effect in their order. */
 
 import { expect, test } from "vitest";
-import { replicas } from "../../../src/replicated/caller/replicas.ts";
-import { replicate } from "../../../src/replicated/replicate.ts";
-import { Replicated } from "../../../src/replicated/replicated.ts";
+import { replicas } from "../../../src/classes/caller/replicas.ts";
+import { replicate } from "../../../src/classes/replicate.ts";
+import { Replicated } from "../../../src/classes/replicated.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { groupTarget } from "../../../src/group/base/target.ts";
-import { forward } from "../../../src/replicated/caller/forward.ts";
+import { forward } from "../../../src/classes/caller/forward.ts";
 import { begin } from "../benchmark/scenes.ts";
 import { cartClass } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Reads the definitions and rows of an export, whether of an object or of a state machine. */
 
 import { exportFormats, ExportInput } from "../../../group/backups/export-frames.ts";
-import { readExportPages } from "../../../replicated/transfer/export-pages.ts";
+import { readExportPages } from "../../../classes/transfer/export-pages.ts";
 import { type Definition, isVirtual, optionOf, rebuilding, settingSequence } from "../../../support/sql/definitions.ts";
 import { decodePage, definitionsIn, definitionsTable } from "../../../support/sql/page-codec.ts";
 import { quoted, type SchemaEntry } from "../../../support/sql/table-shape.ts";

@@ -5,8 +5,8 @@
  * that no trigger sees them arrive. Each statement has one line, because `sqlite3` takes some lines for its own commands.
  */
 
-import { plainTrigger } from "../../../replicated/tables/fence.ts";
-import { valuesTable } from "../../../replicated/tables/stored-values.ts";
+import { plainTrigger } from "../../../classes/tables/fence.ts";
+import { valuesTable } from "../../../classes/tables/stored-values.ts";
 import type { Definition } from "../../../support/sql/definitions.ts";
 import { isLocalName, isShownName } from "../../../support/sql/own-names.ts";
 import type { RowBlock } from "../../../support/sql/page-codec.ts";

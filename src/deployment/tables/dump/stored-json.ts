@@ -1,8 +1,8 @@
 /** Makes the values of `storage.put` readable, which an object stores in the library's own encoding. */
 
 import { encodeHex } from "../../../support/bytes/hex.ts";
-import { jsonUpTo, maxJsonLength } from "../../../replicated/codec/bounded-json.ts";
-import { decodeValue } from "../../../replicated/codec/values.ts";
+import { jsonUpTo, maxJsonLength } from "../../../classes/codec/bounded-json.ts";
+import { decodeValue } from "../../../classes/codec/values.ts";
 
 /** Returns null for a value with a cycle, one whose JSON would be too long, and bytes that are not a value. */
 export function storedJson(bytes: Uint8Array, maxLength = maxJsonLength): string | null {

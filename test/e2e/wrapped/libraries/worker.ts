@@ -5,7 +5,7 @@ import { RpcTarget } from "cloudflare:workers";
 import { routePartykitRequest } from "partyserver";
 import { getWsServerDurableObjectFetch } from "tinybase/synchronizers/synchronizer-ws-server-durable-object";
 import { movable, replicas, replicate } from "../../../../src/index.ts";
-import { meetMethod } from "../../../../src/replicated/codec/claim.ts";
+import { meetMethod } from "../../../../src/classes/codec/claim.ts";
 import {
   type ChatCallback,
   PlainAssistant,

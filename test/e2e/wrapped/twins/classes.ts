@@ -4,7 +4,7 @@
 // oxlint-disable typescript/explicit-module-boundary-types
 
 import { env as importedEnv, exports as importedExports, waitUntil } from "cloudflare:workers";
-import type { Replicated } from "../../../../src/replicated/replicated.ts";
+import type { Replicated } from "../../../../src/classes/replicated.ts";
 
 interface Recorders {
   readonly Recorder: { getByName(name: string): { note(text: string): unknown } };

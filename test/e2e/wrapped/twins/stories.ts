@@ -1,7 +1,7 @@
 /** The calls and faults that each class goes through, with what its callers have seen as the result. */
 
-import type { Replica } from "../../../../src/replicated/caller/replicas.ts";
-import type { ReplicaOptions } from "../../../../src/replicated/caller/options.ts";
+import type { Replica } from "../../../../src/classes/caller/replicas.ts";
+import type { ReplicaOptions } from "../../../../src/classes/caller/options.ts";
 import type * as classes from "./classes.ts";
 
 export interface Stage<Stub> {
