@@ -2,9 +2,9 @@
 
 import type { ConsoleFiles } from "../../src/index.ts";
 
-export * from "../../src/adapters/better-auth.ts";
-export * from "../../src/adapters/hono.ts";
-export * from "../../src/adapters/unstorage.ts";
+export * from "../../src/client/adapters/better-auth.ts";
+export * from "../../src/client/adapters/hono.ts";
+export * from "../../src/client/adapters/unstorage.ts";
 export * from "../../src/config/index.ts";
 export * from "../../src/classes/live/index.ts";
 

@@ -1,7 +1,7 @@
 /** A caller may change its options, lists and buffers as soon as a call has returned its promise. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { raftDriver } from "../../src/adapters/unstorage.ts";
+import { raftDriver } from "../../src/client/adapters/unstorage.ts";
 import { connect, type Fetch, key as keyOf } from "../../src/client/index.ts";
 import { TestWorker } from "../group/test-worker.ts";
 

@@ -29,14 +29,14 @@ export async function compileInNewProject(folder: string, files: Readonly<Record
   cpSync(join(templates, "tsconfig.json"), join(folder, "tsconfig.json"));
   const exports = {
     ".": "./src/index.ts",
-    "./better-auth": "./src/adapters/better-auth.ts",
+    "./better-auth": "./src/client/adapters/better-auth.ts",
     "./client": "./src/client/index.ts",
     "./config": "./src/config/index.ts",
     "./console": "./console.d.ts",
-    "./hono": "./src/adapters/hono.ts",
+    "./hono": "./src/client/adapters/hono.ts",
     "./live": "./src/classes/live/index.ts",
     "./testing": "./src/local/testing.ts",
-    "./unstorage": "./src/adapters/unstorage.ts",
+    "./unstorage": "./src/client/adapters/unstorage.ts",
   };
   const sources = readTree().filter(({ path }) => /^src\/.*\.ts$/.test(path));
   const library = [

@@ -3,7 +3,7 @@
 import { compileFunction } from "node:vm";
 import { build } from "esbuild";
 import type { Hono } from "hono";
-import type * as Middleware from "../../src/adapters/hono.ts";
+import type * as Middleware from "../../src/client/adapters/hono.ts";
 import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import type * as Client from "../../src/client/index.ts";
 import type * as Outlive from "../../src/client/base/outlive.ts";
@@ -19,7 +19,7 @@ import type { World } from "./world.ts";
 
 type Modules = typeof Client & typeof Middleware & typeof Outlive & { readonly Hono: typeof Hono };
 
-const entries = ["./src/client/index.ts", "./src/client/base/outlive.ts", "./src/adapters/hono.ts", "hono"];
+const entries = ["./src/client/index.ts", "./src/client/base/outlive.ts", "./src/client/adapters/hono.ts", "hono"];
 const { outputFiles } = await build({
   stdin: { contents: entries.map((path) => `export * from "${path}";`).join(""), resolveDir: projectPath },
   bundle: true,

@@ -1,6 +1,6 @@
 /** The times and the prices of rate limits, through the middleware as the manual shows it. */
 
-import type { RateLimitOptions } from "../../../src/adapters/hono.ts";
+import type { RateLimitOptions } from "../../../src/client/adapters/hono.ts";
 import type { AppWorker } from "../app-worker.ts";
 import { atRandom, every, type Figure, quantile } from "../benchmark/scenes.ts";
 import { onStage, within } from "../stage.ts";

@@ -1,8 +1,8 @@
 /** `durable-raft/hono`: rate limits as middleware. */
 
 import type { Context, Env, MiddlewareHandler } from "hono";
-import { warn } from "../client/base/arguments.ts";
-import type { LimitOptions, LimitResult, RaftClient, RaftError } from "../client/index.ts";
+import { warn } from "../base/arguments.ts";
+import type { LimitOptions, LimitResult, RaftClient, RaftError } from "../index.ts";
 
 export { ipName } from "./ip-name.ts";
 

@@ -1,8 +1,8 @@
 /** Finds a binding by its name, for a framework whose configuration can hold only JSON. */
 
-import { invalid } from "../client/base/arguments.ts";
-import { isBinding, type RaftBinding } from "../client/transport/default-store.ts";
-import { workersModule } from "../client/base/runtime.ts";
+import { invalid } from "../base/arguments.ts";
+import { isBinding, type RaftBinding } from "../transport/default-store.ts";
+import { workersModule } from "../base/runtime.ts";
 
 type Bindings = Readonly<Record<string, unknown>>;
 

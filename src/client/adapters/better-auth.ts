@@ -1,9 +1,9 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
-import { encodeHex } from "../support/bytes/hex.ts";
-import { checked } from "../client/base/arguments.ts";
-import { textOf } from "../client/base/bytes.ts";
-import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";
+import { encodeHex } from "../../support/bytes/hex.ts";
+import { checked } from "../base/arguments.ts";
+import { textOf } from "../base/bytes.ts";
+import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../index.ts";
 
 /** The methods that the storage calls. The client has them, and so has the binding `Raft`. */
 export interface AuthStore {

@@ -1,11 +1,11 @@
 /** Tests the driver without unstorage, which test/e2e/client/adapters.test.ts adds. */
 
 import { beforeEach, expect, test, vi } from "vitest";
-import { bindingUrl } from "../../src/client/transport/http.ts";
-import { connect, type Fetch } from "../../src/client/index.ts";
-import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
-import { TestWorker } from "../group/test-worker.ts";
-import { patience } from "../support/patience.ts";
+import { bindingUrl } from "../../../src/client/transport/http.ts";
+import { connect, type Fetch } from "../../../src/client/index.ts";
+import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../../src/client/adapters/unstorage.ts";
+import { TestWorker } from "../../group/test-worker.ts";
+import { patience } from "../../support/patience.ts";
 
 let worker: TestWorker;
 const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

@@ -1,7 +1,7 @@
 /** Tests the names of clients by their IP addresses. */
 
 import { expect, test } from "vitest";
-import { ipName } from "../../src/adapters/hono.ts";
+import { ipName } from "../../../src/client/adapters/hono.ts";
 
 test.each([
   ["192.0.2.7", ["192.0.2.7", " 192.0.2.7:443", "::ffff:192.0.2.7", "::FFFF:c000:207", "64:ff9b::192.0.2.7"]],

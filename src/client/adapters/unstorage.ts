@@ -7,8 +7,8 @@
  * is also a prefix of `apples`, the driver marks each item in its metadata (`Namespace`).
  */
 
-import { checked, invalid } from "../client/base/arguments.ts";
-import { textOf } from "../client/base/bytes.ts";
+import { checked, invalid } from "../base/arguments.ts";
+import { textOf } from "../base/bytes.ts";
 import {
   connect,
   type ConnectOptions,
@@ -17,8 +17,8 @@ import {
   type RaftBinding,
   type RaftClient,
   RaftError,
-} from "../client/index.ts";
-import { connectOptions, missingStore } from "../client/transport/connect-options.ts";
+} from "../index.ts";
+import { connectOptions, missingStore } from "../transport/connect-options.ts";
 import { bindingOf } from "./named-binding.ts";
 
 export interface RaftDriverOptions extends ConnectOptions {

@@ -1,9 +1,9 @@
 /** Tests the names that visitors can choose. */
 
 import { expect, test } from "vitest";
-import { raftStorage } from "../../src/adapters/better-auth.ts";
-import { connect } from "../../src/client/index.ts";
-import { TestWorker } from "../group/test-worker.ts";
+import { raftStorage } from "../../../src/client/adapters/better-auth.ts";
+import { connect } from "../../../src/client/index.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 const worker = new TestWorker();
 const raft = connect({ fetch: (input, init) => worker.send(init.method ?? "GET", input, init) });
