@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { startCluster, type TestCluster } from "../src/local/testing.ts";
+import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
 import { cleanUpAtExit, newFolder } from "./bench/scratch.ts";
 
 cleanUpAtExit();

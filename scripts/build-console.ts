@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { stopBundler } from "../src/local/bundle.ts";
+import { stopBundler } from "../src/tools/local/bundle.ts";
 import { bundleConsole, consoleModule, labFile, siteHeaders, withLab } from "./lib/console.ts";
 import { projectPath } from "./lib/deployment.ts";
 

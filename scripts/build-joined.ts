@@ -1,9 +1,9 @@
-/** Joins the modules that every local cluster has into one, for `src/local/joined-library.ts`. */
+/** Joins the modules that every local cluster has into one, for `src/tools/local/joined-library.ts`. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { joinedFiles, type JoinedModules, joinedName } from "../src/local/joined-library.ts";
+import { joinedFiles, type JoinedModules, joinedName } from "../src/tools/local/joined-library.ts";
 import { projectPath } from "./lib/deployment.ts";
 
 const root = join(projectPath, "dist");

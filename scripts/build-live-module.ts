@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { stopBundler } from "../src/local/bundle.ts";
+import { stopBundler } from "../src/tools/local/bundle.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { buildLiveModule } from "./lib/live-module.ts";
 

@@ -2,7 +2,7 @@
 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onOrphaned } from "../src/local/npm-parent.ts";
+import { onOrphaned } from "../src/tools/local/npm-parent.ts";
 import { statuses } from "../test/chaos/http.ts";
 import type { Happened, Nemesis } from "../test/chaos/nemesis.ts";
 import { mutants } from "../test/chaos/mutants.ts";

@@ -1,7 +1,7 @@
 /** `npm run configure`: writes the variables of a new project into wrangler.toml, before the first deploy of a clone. */
 
 import { readFileSync, writeFileSync } from "node:fs";
-import { warnOfSettings } from "../src/local/start-messages.ts";
+import { warnOfSettings } from "../src/tools/local/start-messages.ts";
 import { addFirstVariables, deploymentPath, readDeployment } from "./lib/deployment.ts";
 
 // Wrangler deploys a mistyped region without a word, and nodes never move.

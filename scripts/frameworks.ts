@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { messageOf } from "../src/local/start-messages.ts";
+import { messageOf } from "../src/tools/local/start-messages.ts";
 import { frameworks } from "./frameworks/projects.ts";
 import { steps } from "./frameworks/steps.ts";
 import { projectPath } from "./lib/deployment.ts";

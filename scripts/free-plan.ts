@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { presets } from "../src/config/defaults.ts";
-import { wranglerToml } from "../src/cli/init/wrangler-toml.ts";
+import { presets } from "../src/tools/config/defaults.ts";
+import { wranglerToml } from "../src/tools/cli/init/wrangler-toml.ts";
 import type { Cost } from "../src/client/administration/admin-types.ts";
-import { startCluster, type TestCluster } from "../src/local/testing.ts";
+import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
 import { serverSeconds } from "./bench/processor-time.ts";
 import { projectPath } from "./lib/deployment.ts";
 

@@ -1,10 +1,10 @@
-/** `npm run scenarios`: compares the core with the recorded traces in src/lab/stories, or updates them. */
+/** `npm run scenarios`: compares the core with the recorded traces in src/tools/lab/stories, or updates them. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { readStoryFiles, storiesPath } from "./lib/lab.ts";
-import { replayFile, titleOf } from "../src/lab/engine/scenario-file.ts";
+import { replayFile, titleOf } from "../src/tools/lab/engine/scenario-file.ts";
 
 const usage = `npm run scenarios -- [--update] [NAME…]
   --update  update the traces; review the difference before you commit it

@@ -1,11 +1,11 @@
 /** `npm start`: runs a local cluster until Ctrl-C. */
 
 import { labPath } from "../src/deployment/routes/console.ts";
-import { emulate } from "../src/local/emulate.ts";
-import { type Project, readSecret } from "../src/local/project.ts";
-import { serve } from "../src/local/serve.ts";
-import { messageOf, print } from "../src/local/start-messages.ts";
-import { parseStartFlags, readStartOptions, startUsage, UsageError } from "../src/local/start-options.ts";
+import { emulate } from "../src/tools/local/emulate.ts";
+import { type Project, readSecret } from "../src/tools/local/project.ts";
+import { serve } from "../src/tools/local/serve.ts";
+import { messageOf, print } from "../src/tools/local/start-messages.ts";
+import { parseStartFlags, readStartOptions, startUsage, UsageError } from "../src/tools/local/start-options.ts";
 import { deploymentPath, projectPath, readDeployment } from "./lib/deployment.ts";
 
 try {
@@ -33,7 +33,7 @@ async function readProject(): Promise<Project> {
 
 /** The proxy has no token, so its clients need the same credentials as all others. */
 async function serveGrpc({ origin }: URL, port: number): Promise<void> {
-  const { startGrpcProxy } = await import("../src/cli/grpc/proxy.ts");
+  const { startGrpcProxy } = await import("../src/tools/cli/grpc/proxy.ts");
   const proxy = await startGrpcProxy({ url: origin, listen: `127.0.0.1:${port}`, onProblem: print });
   print(`  For etcd's gRPC clients: etcdctl --endpoints ${new URL(proxy.url).host} get greeting\n`);
 }

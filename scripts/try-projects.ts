@@ -4,8 +4,8 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } fr
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { chooseSource, packageManagerOf, readManifest } from "../src/cli/init/origin.ts";
-import { writeAll } from "../src/cli/init/plan.ts";
+import { chooseSource, packageManagerOf, readManifest } from "../src/tools/cli/init/origin.ts";
+import { writeAll } from "../src/tools/cli/init/plan.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { CommandError, Project } from "./package/project.ts";
 

@@ -1,11 +1,11 @@
-/** Compares raftctl's flags with `src/cli/modes.ts`, outside `test/cli/` so that the quick tests include it. */
+/** Compares raftctl's flags with `src/tools/cli/modes.ts`, outside `test/tools/cli/` so that the quick tests include it. */
 
 import type { Command } from "commander";
 import { expect, test } from "vitest";
-import { checkOptions, meaningOf, modesOf, pathOf } from "../src/cli/check-options.ts";
-import { modes, table } from "../src/cli/modes.ts";
-import { createProgram } from "../src/cli/program.ts";
-import { leavesOf } from "./cli/leaves.ts";
+import { checkOptions, meaningOf, modesOf, pathOf } from "../src/tools/cli/check-options.ts";
+import { modes, table } from "../src/tools/cli/modes.ts";
+import { createProgram } from "../src/tools/cli/program.ts";
+import { leavesOf } from "./tools/cli/leaves.ts";
 
 const program = createProgram();
 const leaves = leavesOf(program);
@@ -35,13 +35,13 @@ test("each flag of a command with several modes is used by one of them", () => {
     const used = modesOf(leaf).flatMap(({ uses }) => uses);
     return flagsOf(leaf).filter((flag) => !used.includes(meaningOf(leaf, { flag, value: "" }).flag));
   });
-  expect(forgotten, "Add each flag to `uses` of its modes in src/cli/modes.ts").toEqual([]);
+  expect(forgotten, "Add each flag to `uses` of its modes in src/tools/cli/modes.ts").toEqual([]);
 });
 
 test("each global flag is used by a mode of some command", () => {
   const used = ["--version", "--no-color", ...leaves.flatMap(listedFlags)];
   const forgotten = flagsOf(program).filter((flag) => !used.includes(meaningOf(program, { flag, value: "" }).flag));
-  expect(forgotten, "Add each flag to `uses` of its modes in src/cli/modes.ts").toEqual([]);
+  expect(forgotten, "Add each flag to `uses` of its modes in src/tools/cli/modes.ts").toEqual([]);
 });
 
 test("the only mode of a command does not repeat the command's own flags", () => {

@@ -1,7 +1,7 @@
 /** `npm run bench -- --calls`: the CPU time, rows, requests and price of each way to call the product, beside a plain object. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { stopBundler } from "../../src/local/bundle.ts";
+import { stopBundler } from "../../src/tools/local/bundle.ts";
 import { prices } from "../../src/support/platform/prices.ts";
 import { projectPath } from "../lib/deployment.ts";
 import { type Load, loads } from "./calls/loads.ts";

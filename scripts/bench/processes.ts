@@ -2,8 +2,8 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { presets, variablesFor } from "../../src/config/defaults.ts";
-import { bundleWorker, stopBundler } from "../../src/local/bundle.ts";
+import { presets, variablesFor } from "../../src/tools/config/defaults.ts";
+import { bundleWorker, stopBundler } from "../../src/tools/local/bundle.ts";
 import { NodeHandle } from "../../test/chaos/node-handle.ts";
 import { Reaper } from "../../test/chaos/reaper.ts";
 import { readDeployment } from "../lib/deployment.ts";

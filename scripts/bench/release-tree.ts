@@ -13,7 +13,7 @@ const harness = [
   "test",
   "docs/examples",
   "src/support/platform/prices.ts",
-  "src/emulator/network/rules.ts",
+  "src/tools/emulator/network/rules.ts",
 ];
 
 export function writeReleaseTree(commit: string, folder: string): void {

@@ -1,7 +1,7 @@
 /** Measures what the safeguards of a user's state machine add to the CPU time of a busy command. */
 
-import { bundleWorker } from "../../src/local/bundle.ts";
-import { startWorkers } from "../../src/local/local-worker.ts";
+import { bundleWorker } from "../../src/tools/local/bundle.ts";
+import { startWorkers } from "../../src/tools/local/local-worker.ts";
 import { readDeployment } from "../lib/deployment.ts";
 import { serverSeconds } from "./processor-time.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onOrphaned } from "../../src/local/npm-parent.ts";
+import { onOrphaned } from "../../src/tools/local/npm-parent.ts";
 
 const folders = new Set<string>();
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError } from "etcd3";
-import { Buffer } from "../../test/cli/grpc/node-buffer.ts";
+import { Buffer } from "../../test/tools/cli/grpc/node-buffer.ts";
 import type { RunningProxy, Stage } from "./stage.ts";
 import { type Check, eventually, type Suite } from "./suite.ts";
 

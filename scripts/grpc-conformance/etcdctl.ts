@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createKeyPair, hasOpenssl } from "../../test/cli/grpc/certificates.ts";
+import { createKeyPair, hasOpenssl } from "../../test/tools/cli/grpc/certificates.ts";
 import { isInstalled, Program } from "./program.ts";
 import type { RunningProxy, Stage } from "./stage.ts";
 import { type Check, eventually, type Suite } from "./suite.ts";

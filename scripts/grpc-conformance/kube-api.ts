@@ -7,7 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { createKeyPair, type KeyPair } from "../../test/cli/grpc/certificates.ts";
+import { createKeyPair, type KeyPair } from "../../test/tools/cli/grpc/certificates.ts";
 import { Program } from "./program.ts";
 import type { SecureProxy } from "./stage.ts";
 import { eventually } from "./suite.ts";

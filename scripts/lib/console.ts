@@ -8,7 +8,7 @@ import { projectPath } from "./deployment.ts";
 import { bundleLab } from "./lab.ts";
 import { noticesOf } from "./notices.ts";
 import { pageBuild } from "./page-build.ts";
-import type { LocalWorker } from "../../src/local/local-worker.ts";
+import type { LocalWorker } from "../../src/tools/local/local-worker.ts";
 
 /** The name of the console's Worker. */
 export const consoleName = "console";
@@ -31,7 +31,7 @@ export interface ConsoleFile {
 
 const pageFile = "/console/index.html";
 const html = "text/html; charset=utf-8";
-const source = resolve(projectPath, "src/console");
+const source = resolve(projectPath, "src/tools/console");
 
 /**
  * What the console does not call, by the client's modules. They would be a fifth of its script, and a bundler can't drop
@@ -58,7 +58,7 @@ const withoutUnused: Plugin = {
 export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>> {
   const { outputFiles, metafile } = await build({
     ...pageBuild,
-    entryPoints: { app: "src/console/main.tsx" },
+    entryPoints: { app: "src/tools/console/main.tsx" },
     outdir: "/console",
     splitting: true,
     plugins: [withoutUnused],

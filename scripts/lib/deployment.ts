@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parse } from "smol-toml";
 import { readMembers } from "../../src/support/settings/env.ts";
-import { firstVariables } from "../../src/local/first-variables.ts";
+import { firstVariables } from "../../src/tools/local/first-variables.ts";
 import type { MemberSpecification } from "../../src/node/protocol/calls.ts";
 import { isObject } from "../../src/support/json/json.ts";
 
-export { generateMembers } from "../../src/local/stored-members.ts";
+export { generateMembers } from "../../src/tools/local/stored-members.ts";
 
 /** The folder of package.json and wrangler.toml. */
 export const projectPath = resolve(import.meta.dirname, "../..");

@@ -8,7 +8,7 @@ import { projectPath } from "./deployment.ts";
 import { noticesOf } from "./notices.ts";
 import { pageBuild } from "./page-build.ts";
 
-export const storiesPath = join(projectPath, "src/lab/stories");
+export const storiesPath = join(projectPath, "src/tools/lab/stories");
 
 /** Returns the scenario files by their names, in order. */
 export function readStoryFiles(): Record<string, string> {
@@ -26,7 +26,7 @@ export async function bundleLab(): Promise<string> {
   ]);
   const { outputFiles, metafile } = await build({
     ...pageBuild,
-    entryPoints: { lab: "src/lab/page/main.tsx" },
+    entryPoints: { lab: "src/tools/lab/page/main.tsx" },
     outdir: "/lab",
     define: { storyFiles: JSON.stringify(Object.fromEntries(files)) },
   });
@@ -35,7 +35,7 @@ export async function bundleLab(): Promise<string> {
   const script = `${output(".js")}${noticesOf(metafile)}`.replaceAll("\r\n", "\n");
   const style = output(".css");
   const hash = (text: string): string => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
-  const icon = encodeURIComponent(readFileSync(join(projectPath, "src/console/icon.svg"), "utf8"));
+  const icon = encodeURIComponent(readFileSync(join(projectPath, "src/tools/console/icon.svg"), "utf8"));
   return `<!doctype html>
 <html lang="en">
 <head>

@@ -1,8 +1,8 @@
 /** Runs the deployment of this repository as a local cluster, for its tests and benchmarks. */
 
-import { type ClusterSettings, type LocalCluster, runCluster } from "../../src/local/local-cluster.ts";
-import type { LocalWorker } from "../../src/local/local-worker.ts";
-import type { Project } from "../../src/local/project.ts";
+import { type ClusterSettings, type LocalCluster, runCluster } from "../../src/tools/local/local-cluster.ts";
+import type { LocalWorker } from "../../src/tools/local/local-worker.ts";
+import type { Project } from "../../src/tools/local/project.ts";
 import { consoleName, consoleWorker } from "./console.ts";
 import { readDeployment } from "./deployment.ts";
 

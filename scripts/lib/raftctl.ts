@@ -7,7 +7,7 @@ import { noticesOf } from "./notices.ts";
 export function bundleRaftctl(): { readonly text: string; readonly metafile: Metafile } {
   const { outputFiles, metafile } = buildSync({
     absWorkingDir: resolve(import.meta.dirname, "../.."),
-    entryPoints: ["src/cli/main.ts"],
+    entryPoints: ["src/tools/cli/main.ts"],
     bundle: true,
     platform: "node",
     target: "node20",

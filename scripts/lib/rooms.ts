@@ -1,6 +1,6 @@
 /** Runs the Worker of `scripts/live/rooms.ts` with its console. */
 
-import { type ClusterSettings, type LocalCluster, runCluster } from "../../src/local/local-cluster.ts";
+import { type ClusterSettings, type LocalCluster, runCluster } from "../../src/tools/local/local-cluster.ts";
 import { readOwnProject } from "./local-cluster.ts";
 
 export async function startRooms(settings: ClusterSettings): Promise<LocalCluster> {

@@ -1,9 +1,9 @@
 /** As `worker.ts`, under the rules of Cloudflare's network. */
 
-import { wrapNode, wrapWorker } from "../../src/emulator/network/worker.ts";
+import { wrapNode, wrapWorker } from "../../src/tools/emulator/network/worker.ts";
 import worker, { KeyValueNode as ShippedNode } from "../../src/worker.ts";
 
-export { PlainObject } from "../../src/emulator/network/worker.ts";
+export { PlainObject } from "../../src/tools/emulator/network/worker.ts";
 
 export const KeyValueNode = wrapNode(ShippedNode);
 

@@ -5,7 +5,7 @@ import type { ConsoleFiles } from "../../src/index.ts";
 export * from "../../src/client/adapters/better-auth.ts";
 export * from "../../src/client/adapters/hono.ts";
 export * from "../../src/client/adapters/unstorage.ts";
-export * from "../../src/config/index.ts";
+export * from "../../src/tools/config/index.ts";
 export * from "../../src/classes/live/index.ts";
 
 // The build writes `durable-raft/console`, so that module has no source to read.

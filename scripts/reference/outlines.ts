@@ -161,7 +161,7 @@ export const outlines: readonly Outline[] = [
     ],
   },
   {
-    entry: "src/local/testing.ts",
+    entry: "src/tools/local/testing.ts",
     pages: [
       {
         name: "testing",

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix, relative } from "node:path";
 import { parseArgs } from "node:util";
-import { stopBundler } from "../../src/local/bundle.ts";
+import { stopBundler } from "../../src/tools/local/bundle.ts";
 import { projectPath } from "../lib/deployment.ts";
 import { bundleLab } from "../lib/lab.ts";
 import { findBrokenLinks } from "./broken-links.ts";
@@ -57,7 +57,7 @@ async function writeSources(): Promise<void> {
   const { description } = JSON.parse(read("package.json")) as { readonly description: string };
   const files = collectPages(projectPath);
   files.set("index.md", homePageOf(String(files.get("index.md")), description, read("README.md")));
-  files.set("public/icon.svg", read("src/console/icon.svg"));
+  files.set("public/icon.svg", read("src/tools/console/icon.svg"));
   files.set("public/lab.html", await bundleLab());
   await stopBundler();
   for (const [path, content] of files) {

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readDeployment } from "../lib/deployment.ts";
-import { withCalmTiming } from "../../src/local/calm-timing.ts";
-import { startWorkers } from "../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../src/tools/local/local-worker.ts";
 
 export interface SmallDisks {
   /** The configured limit of each node. Missing: the platform's. */

@@ -1,6 +1,6 @@
 /** The operations of clients, common to both APIs, and their three possible outcomes. */
 
-import type { Condition, KeyValueAnswer, KeyValueCall } from "../../src/linearizability/key-value-call.ts";
+import type { Condition, KeyValueAnswer, KeyValueCall } from "../../src/tools/linearizability/key-value-call.ts";
 
 export type Result =
   | {

@@ -1,7 +1,7 @@
 /** A client that sends one operation after another to any process, and retries where that is safe. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Condition, KeyValueCall } from "../../src/linearizability/key-value-call.ts";
+import type { Condition, KeyValueCall } from "../../src/tools/linearizability/key-value-call.ts";
 import type { Random } from "../sim/random.ts";
 import type { ClientApi, Result, StaleRead } from "./client-api.ts";
 import { lastingKeys, type Round } from "./keys.ts";

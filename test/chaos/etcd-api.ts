@@ -1,6 +1,6 @@
 /** The clients' operations over etcd's JSON API. */
 
-import type { Compare, KeyValueCall, Seen, Step } from "../../src/linearizability/key-value-call.ts";
+import type { Compare, KeyValueCall, Seen, Step } from "../../src/tools/linearizability/key-value-call.ts";
 import { type ClientApi, expectedRevision, nameIn, type Result } from "./client-api.ts";
 import { send } from "./http.ts";
 

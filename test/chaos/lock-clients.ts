@@ -1,8 +1,8 @@
 /** Clients that acquire locks or wait for them, hold them briefly, and release them or let them expire. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Operation } from "../../src/linearizability/history.ts";
-import type { LockAnswer, LockCall } from "../../src/linearizability/lock-model.ts";
+import type { Operation } from "../../src/tools/linearizability/history.ts";
+import type { LockAnswer, LockCall } from "../../src/tools/linearizability/lock-model.ts";
 import type { Random } from "../sim/random.ts";
 import { clusterTimeoutMs } from "./client-api.ts";
 import { send } from "./http.ts";

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Deployment } from "../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../src/local/local-worker.ts";
+import { startWorkers } from "../../src/tools/local/local-worker.ts";
 
 export interface NodeSettings {
   readonly node: string;

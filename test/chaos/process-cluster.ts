@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Random } from "../sim/random.ts";
-import { bundleWorker, stopBundler } from "../../src/local/bundle.ts";
+import { bundleWorker, stopBundler } from "../../src/tools/local/bundle.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
 import { Network } from "./network.ts";
 import { NodeHandle } from "./node-handle.ts";

@@ -2,10 +2,10 @@
 
 import { createWriteStream } from "node:fs";
 import { finished } from "node:stream/promises";
-import type { Operation } from "../../src/linearizability/history.ts";
-import type { KeyValueAnswer, KeyValueCall } from "../../src/linearizability/key-value-call.ts";
-import { keyValueModel } from "../../src/linearizability/key-value-model.ts";
-import type { RevisionSeen } from "../../src/linearizability/revision-order.ts";
+import type { Operation } from "../../src/tools/linearizability/history.ts";
+import type { KeyValueAnswer, KeyValueCall } from "../../src/tools/linearizability/key-value-call.ts";
+import { keyValueModel } from "../../src/tools/linearizability/key-value-model.ts";
+import type { RevisionSeen } from "../../src/tools/linearizability/revision-order.ts";
 import type { Result } from "./client-api.ts";
 
 export type KeyValueOperation = Operation<KeyValueCall, KeyValueAnswer>;

@@ -1,6 +1,12 @@
 /** The clients' operations over the REST API. */
 
-import type { Compare, KeyValueAnswer, KeyValueCall, Seen, Step } from "../../src/linearizability/key-value-call.ts";
+import type {
+  Compare,
+  KeyValueAnswer,
+  KeyValueCall,
+  Seen,
+  Step,
+} from "../../src/tools/linearizability/key-value-call.ts";
 import {
   type ClientApi,
   clusterTimeoutMs,

@@ -1,9 +1,9 @@
 /** The results of a run: each rule, how much data it was checked on, and all violations. */
 
-import { checkLinearizability } from "../../src/linearizability/check.ts";
-import { keyValueModel } from "../../src/linearizability/key-value-model.ts";
-import { lockModel } from "../../src/linearizability/lock-model.ts";
-import { checkRevisionOrder } from "../../src/linearizability/revision-order.ts";
+import { checkLinearizability } from "../../src/tools/linearizability/check.ts";
+import { keyValueModel } from "../../src/tools/linearizability/key-value-model.ts";
+import { lockModel } from "../../src/tools/linearizability/lock-model.ts";
+import { checkRevisionOrder } from "../../src/tools/linearizability/revision-order.ts";
 import type { Leaderships } from "../smoke/leaderships.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { breakdowns } from "./http.ts";

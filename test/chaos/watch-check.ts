@@ -1,6 +1,6 @@
 /** Checks that watchers received each change once, in order, and no change that was not made. */
 
-import type { Step } from "../../src/linearizability/key-value-call.ts";
+import type { Step } from "../../src/tools/linearizability/key-value-call.ts";
 import type { KeyValueOperation } from "./record.ts";
 import type { WatchEvent } from "./watch-api.ts";
 import type { Segment } from "./watchers.ts";

@@ -1,8 +1,8 @@
 /** Replays the recorded scenarios of etcd/raft on this core, and compares the states. */
 
 import type { ConfigurationChange } from "../../src/raft/entry.ts";
-import { perform, wordsOf } from "../../src/lab/engine/commands.ts";
-import { ScenarioGroup } from "../../src/lab/engine/scenario-group.ts";
+import { perform, wordsOf } from "../../src/tools/lab/engine/commands.ts";
+import { ScenarioGroup } from "../../src/tools/lab/engine/scenario-group.ts";
 
 /** A recorded command and the state of all nodes after it. */
 export interface RecordedStep {

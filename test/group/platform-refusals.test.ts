@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { nodesWithout } from "./fake-namespace.ts";
-import { errors, platformError } from "../../src/emulator/network/rules.ts";
+import { errors, platformError } from "../../src/tools/emulator/network/rules.ts";
 import { refuse } from "../../src/node/base/answers.ts";
 import { failedRead } from "../../src/node/base/refusals.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";

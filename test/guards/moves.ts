@@ -22,9 +22,15 @@ export const guards: Readonly<Record<string, Guard>> = {
     moves,
     "by bucket",
   ],
-  "export drops private keys": ["cli/raft-store", "companionPrefixes(Buffer.from(prefix))", "[]", moves, "to ndjson"],
+  "export drops private keys": [
+    "tools/cli/raft-store",
+    "companionPrefixes(Buffer.from(prefix))",
+    "[]",
+    moves,
+    "to ndjson",
+  ],
   "import misplaces private keys": [
-    "cli/commands/import",
+    "tools/cli/commands/import",
     "movedKey(record.key, 0, toBytes(prefix))",
     "Buffer.concat([toBytes(prefix), record.key])",
     moves,

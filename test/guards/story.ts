@@ -25,7 +25,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "old claim is restored": [table, "claim: running,", "claim: usual,", story, ""],
   "old claim is imported": ["store/backup/import/import", "!this.takes(dumped)", "false", story, ""],
   "move leaves objects": [
-    "cli/commands/backup",
+    "tools/cli/commands/backup",
     "inGroupsAndObjects(command, inGroups, savingObjects)",
     "inGroups()",
     story,
@@ -48,7 +48,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "",
   ],
   "export has a receipt without its writes": [
-    "cli/raft-store",
+    "tools/cli/raft-store",
     "Buffer.from(companions).toString(), revision)",
     "Buffer.from(companions).toString(), wanted)",
     crowd,

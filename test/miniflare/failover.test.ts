@@ -1,7 +1,7 @@
 /** Runs the store in Miniflare, as the README's test does. */
 
 import { expect, test } from "vitest";
-import { startCluster } from "../../src/local/testing.ts";
+import { startCluster } from "../../src/tools/local/testing.ts";
 
 test("a cluster stops its leader, and another node reads the data back", async () => {
   await using cluster = await startCluster();

@@ -13,7 +13,7 @@ import type {
   VoteReply,
 } from "../../src/raft/message.ts";
 import { defaultOptions, type RaftOptions } from "../../src/raft/options.ts";
-import { snapshotStates } from "../../src/lab/engine/disk.ts";
+import { snapshotStates } from "../../src/tools/lab/engine/disk.ts";
 
 export const testOptions: RaftOptions = { ...defaultOptions, heartbeatMs: 10, electionMinMs: 100, electionMaxMs: 200 };
 

@@ -10,8 +10,8 @@ import type { Message } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { group, names, textOf } from "./build.ts";
 import { TestNode } from "./test-node.ts";
-import { Network } from "../../src/lab/engine/network.ts";
-import { randomOf } from "../../src/lab/engine/random.ts";
+import { Network } from "../../src/tools/lab/engine/network.ts";
+import { randomOf } from "../../src/tools/lab/engine/random.ts";
 
 export interface ClusterSettings {
   readonly voters?: number;

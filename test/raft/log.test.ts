@@ -6,7 +6,7 @@ import { type Entry, entryBytes } from "../../src/raft/entry.ts";
 import type { Ready } from "../../src/raft/ready.ts";
 import { RaftLog } from "../../src/raft/log.ts";
 import { entry, group, logOf, termsOf, times } from "./build.ts";
-import { Disk } from "../../src/lab/engine/disk.ts";
+import { Disk } from "../../src/tools/lab/engine/disk.ts";
 
 const unlimited = Number.MAX_SAFE_INTEGER;
 const oneEntryBytes = entryBytes(entry(1, 1));

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import { append, appendReply, group, heartbeatReply, installSnapshot, logOf, termsOf, times } from "./build.ts";
 import { Cluster } from "./cluster.ts";
-import { snapshotStates } from "../../src/lab/engine/disk.ts";
+import { snapshotStates } from "../../src/tools/lab/engine/disk.ts";
 import { ofType, TestNode } from "./test-node.ts";
 
 const three = group(3);

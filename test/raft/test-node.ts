@@ -8,8 +8,8 @@ import type { Message } from "../../src/raft/message.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import type { Ready } from "../../src/raft/ready.ts";
 import { bytes, group, testOptions, textOf, voteReply } from "./build.ts";
-import { Disk } from "../../src/lab/engine/disk.ts";
-import { Host } from "../../src/lab/engine/host.ts";
+import { Disk } from "../../src/tools/lab/engine/disk.ts";
+import { Host } from "../../src/tools/lab/engine/host.ts";
 
 export interface NodeSettings {
   readonly id?: NodeId;

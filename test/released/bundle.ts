@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
-import { bundleWorker, stopBundler } from "../../src/local/bundle.ts";
+import { bundleWorker, stopBundler } from "../../src/tools/local/bundle.ts";
 
 /**
  * @param commit one that `make.sh` has stored here

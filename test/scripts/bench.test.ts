@@ -7,7 +7,7 @@ import { parseOptions } from "../../scripts/bench/options.ts";
 import { keyOf } from "../../scripts/bench/requests.ts";
 import type { Run } from "../../scripts/bench/result.ts";
 import { counterEntry, safeguards, withoutSafeguard } from "../../scripts/bench/safeguards.ts";
-import { bundleWorker } from "../../src/local/bundle.ts";
+import { bundleWorker } from "../../src/tools/local/bundle.ts";
 
 const figures = {
   perSecond: 4000,

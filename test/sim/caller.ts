@@ -3,7 +3,7 @@
 import type { CallOutcome, ReadBounds } from "../../src/node/protocol/calls.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import { proposeOne } from "../node/propose-one.ts";
-import { demand, type Rule } from "../../src/lab/checks/violation.ts";
+import { demand, type Rule } from "../../src/tools/lab/checks/violation.ts";
 import { type History, isWriteKind, type Operation, type OperationKind } from "./history.ts";
 import type { Instance } from "./instance.ts";
 import type { Setup } from "./setup.ts";

@@ -1,7 +1,7 @@
 /** A client that reads and writes single keys. */
 
 import { type Answer, Caller, ruleOf } from "./caller.ts";
-import { demand } from "../../src/lab/checks/violation.ts";
+import { demand } from "../../src/tools/lab/checks/violation.ts";
 import { isWriteKind, type Operation, type OperationKind } from "./history.ts";
 import type { Instance } from "./instance.ts";
 import type { Reading, WriteResult } from "./store/language.ts";

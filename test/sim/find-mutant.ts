@@ -1,7 +1,7 @@
 /** Measures how many seeds the simulator needs to find a mutant. */
 
 import { type Finding, findMutant, type SearchLimits } from "../support/mutant-runner.ts";
-import { Violation } from "../../src/lab/checks/violation.ts";
+import { Violation } from "../../src/tools/lab/checks/violation.ts";
 import type { Mutant } from "./mutants.ts";
 import { type RunOptions, runSeed } from "./run-seed.ts";
 

@@ -26,7 +26,7 @@ import { decisionRules, newestRules } from "../../src/store/model/rules.ts";
 import { PlaceInGroup } from "./place-in-group.ts";
 import { Punctuality } from "./check/punctuality.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
-import { Violation } from "../../src/lab/checks/violation.ts";
+import { Violation } from "../../src/tools/lab/checks/violation.ts";
 import { DigestMachine } from "./store/digest-machine.ts";
 
 /** How long the events take at most that are queued before a timer of 0 ms. */

@@ -4,7 +4,7 @@ import type { CallOutcome } from "../../src/node/protocol/calls.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { isMember } from "../../src/raft/configuration.ts";
 import { majority } from "../../src/raft/quorum.ts";
-import { Violation } from "../../src/lab/checks/violation.ts";
+import { Violation } from "../../src/tools/lab/checks/violation.ts";
 import { canDecide, isLost, possibleConfigurations } from "./possible-configurations.ts";
 import type { Instance } from "./instance.ts";
 import type { Simulation } from "./simulation.ts";

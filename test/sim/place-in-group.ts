@@ -9,7 +9,7 @@ import type { Driver } from "../../src/node/turn/driver.ts";
 import { decideJoin, joinRefusal } from "../../src/node/membership/bootstrap.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
-import { demand } from "../../src/lab/checks/violation.ts";
+import { demand } from "../../src/tools/lab/checks/violation.ts";
 import { Correspondence } from "./correspondence.ts";
 import { intercept } from "./disk/recording-storage.ts";
 import type { Instance } from "./instance.ts";

@@ -1,6 +1,6 @@
 /** Simplifies the world of a failed run, as long as it fails by the same rule. */
 
-import { Violation } from "../../src/lab/checks/violation.ts";
+import { Violation } from "../../src/tools/lab/checks/violation.ts";
 import { withoutSuspicions } from "./kept-leaders.ts";
 import { runSeed, type RunOptions, type RunResult } from "./run-seed.ts";
 import { faultKinds, type SearchSettings, type Settings } from "./settings.ts";

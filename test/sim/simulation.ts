@@ -3,7 +3,7 @@
 import type { NodeId } from "../../src/raft/entry.ts";
 import { Checks } from "./check/checks.ts";
 import { checkPredictions } from "./check/predictions.ts";
-import { Violation } from "../../src/lab/checks/violation.ts";
+import { Violation } from "../../src/tools/lab/checks/violation.ts";
 import type { Caller } from "./caller.ts";
 import { Client } from "./client.ts";
 import { History } from "./history.ts";

@@ -1,7 +1,7 @@
 /** Checks after the load: no lost or repeated writes, equal nodes, and one leader in each term. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { readClusterStatus } from "../../src/local/cluster-status.ts";
+import { readClusterStatus } from "../../src/tools/local/cluster-status.ts";
 import type { LocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { type Acknowledgement, get, withClients } from "./clients.ts";
 import type { Pair } from "./data-set.ts";

@@ -1,6 +1,6 @@
 /** Collects the leader of each term from the nodes' logs. */
 
-import { parseRoleChange } from "../../src/local/node-log.ts";
+import { parseRoleChange } from "../../src/tools/local/node-log.ts";
 
 export class Leaderships {
   private readonly leadersByTerm = new Map<number, Set<string>>();

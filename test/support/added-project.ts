@@ -3,9 +3,9 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { vi } from "vitest";
-import { addStore } from "../../src/cli/init/add.ts";
-import type { AddFlags } from "../../src/cli/init/choices.ts";
-import { Output } from "../../src/cli/terminal/output.ts";
+import { addStore } from "../../src/tools/cli/init/add.ts";
+import type { AddFlags } from "../../src/tools/cli/init/choices.ts";
+import { Output } from "../../src/tools/cli/terminal/output.ts";
 
 /** Texts by path. */
 export type Files = Readonly<Record<string, string>>;

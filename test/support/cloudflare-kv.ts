@@ -3,7 +3,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { Buffer } from "../cli/grpc/node-buffer.ts";
+import { Buffer } from "../tools/cli/grpc/node-buffer.ts";
 
 export interface Pair {
   readonly value: string | Uint8Array;

@@ -1,9 +1,9 @@
 /** The Worker of the tests, under the rules of Cloudflare's network. */
 
-import { controlPath } from "../../src/emulator/control-path.ts";
-import { controlNetwork } from "../../src/emulator/network/control.ts";
-import { serveAtEdge } from "../../src/emulator/network/edge.ts";
-import { nodeOnNetwork } from "../../src/emulator/network/node.ts";
+import { controlPath } from "../../src/tools/emulator/control-path.ts";
+import { controlNetwork } from "../../src/tools/emulator/network/control.ts";
+import { serveAtEdge } from "../../src/tools/emulator/network/edge.ts";
+import { nodeOnNetwork } from "../../src/tools/emulator/network/node.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as TestNode } from "./worker.ts";
 

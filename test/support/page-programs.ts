@@ -31,11 +31,11 @@ export async function compileInNewProject(folder: string, files: Readonly<Record
     ".": "./src/index.ts",
     "./better-auth": "./src/client/adapters/better-auth.ts",
     "./client": "./src/client/index.ts",
-    "./config": "./src/config/index.ts",
+    "./config": "./src/tools/config/index.ts",
     "./console": "./console.d.ts",
     "./hono": "./src/client/adapters/hono.ts",
     "./live": "./src/classes/live/index.ts",
-    "./testing": "./src/local/testing.ts",
+    "./testing": "./src/tools/local/testing.ts",
     "./unstorage": "./src/client/adapters/unstorage.ts",
   };
   const sources = readTree().filter(({ path }) => /^src\/.*\.ts$/.test(path));

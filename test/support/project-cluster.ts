@@ -2,8 +2,8 @@
 
 import { parse } from "smol-toml";
 import type { LocalClusterOptions } from "../../scripts/lib/local-cluster.ts";
-import { presets } from "../../src/config/defaults.ts";
-import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
+import { presets } from "../../src/tools/config/defaults.ts";
+import { wranglerToml } from "../../src/tools/cli/init/wrangler-toml.ts";
 import { type LocalCluster, startTestCluster } from "./test-cluster.ts";
 
 export type { LocalCluster };

@@ -1,6 +1,6 @@
 /** The variables for tests of a class's fields and sockets, which an election takes away. */
 
-import { calmTiming } from "../../src/local/calm-timing.ts";
+import { calmTiming } from "../../src/tools/local/calm-timing.ts";
 
 /**
  * A leader that callers doubt has one heartbeat to answer a probe, so these tests need a longer one than `startCluster()` has.

@@ -1,6 +1,6 @@
 /** Proxies that break a deployment in the ways that `raftctl check` looks for. */
 
-import type { VerdictId } from "../../src/cli/check/verdict.ts";
+import type { VerdictId } from "../../src/tools/cli/check/verdict.ts";
 import { pause } from "../../src/support/time/time.ts";
 import { apiToken, type Proxy } from "./checked-deployment.ts";
 

@@ -1,8 +1,8 @@
 /** Runs `raftctl check` against a sound deployment, and against one that is broken in each way that it looks for. */
 
 import { describe, expect, test } from "vitest";
-import { renderCheckPage } from "../../src/cli/check/page.ts";
-import type { CheckReport, VerdictId } from "../../src/cli/check/verdict.ts";
+import { renderCheckPage } from "../../src/tools/cli/check/page.ts";
+import type { CheckReport, VerdictId } from "../../src/tools/cli/check/verdict.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { isLong } from "../support/extent.ts";
 import * as broken from "./check-defects.ts";

@@ -3,8 +3,8 @@
 import { onTestFinished } from "vitest";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { runBackups } from "../../src/store/backup/archive/schedule.ts";
-import { type CheckPlan, runCheck } from "../../src/cli/check/run.ts";
-import type { CheckReport } from "../../src/cli/check/verdict.ts";
+import { type CheckPlan, runCheck } from "../../src/tools/cli/check/run.ts";
+import type { CheckReport } from "../../src/tools/cli/check/verdict.ts";
 import type { Fetch } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { callContext } from "../../src/support/platform/observed.ts";

@@ -1,6 +1,6 @@
 /** The deployed product in virtual time: isolates of the Worker and the objects of the nodes, over a given network. */
 
-import { type Layout, presets, variablesFor } from "../../src/config/defaults.ts";
+import { type Layout, presets, variablesFor } from "../../src/tools/config/defaults.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../src/store/node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";

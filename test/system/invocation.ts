@@ -1,6 +1,6 @@
 /** What Cloudflare's network limits for an object, or for one request to the Worker: its calls, their depth, and its time. */
 
-import { limits, platformError } from "../../src/emulator/network/rules.ts";
+import { limits, platformError } from "../../src/tools/emulator/network/rules.ts";
 
 export class Invocation {
   /** From then on, its timers and the responses to its calls are dropped. */

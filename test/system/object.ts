@@ -1,6 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
-import { limits, platformError } from "../../src/emulator/network/rules.ts";
+import { limits, platformError } from "../../src/tools/emulator/network/rules.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../src/store/node.ts";
 import type { Node } from "../../src/node/node.ts";

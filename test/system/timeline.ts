@@ -30,7 +30,7 @@ interface Timer {
   cancel?: () => void;
 }
 
-/** The rules of Cloudflare's network (`src/emulator/network/rules.ts`) hold in a run that has these settings. */
+/** The rules of Cloudflare's network (`src/tools/emulator/network/rules.ts`) hold in a run that has these settings. */
 export interface NetworkRules {
   /** How long the work of an object's timer takes. */
   readonly stepMs: number;

@@ -1,6 +1,6 @@
 /** The life of a request to a Worker, which the platform ends at any await when its caller has left. */
 
-import { limits } from "../../src/emulator/network/rules.ts";
+import { limits } from "../../src/tools/emulator/network/rules.ts";
 import { Invocation } from "./invocation.ts";
 import type { Timeline } from "./timeline.ts";
 

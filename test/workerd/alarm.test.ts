@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
 import { awake, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

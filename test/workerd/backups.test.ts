@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
 import { runBackups } from "../../src/store/backup/archive/schedule.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

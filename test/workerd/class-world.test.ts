@@ -5,7 +5,7 @@ import { env as bindings } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { groupOf } from "../../src/classes/calls/object-names.ts";
 import { type Kept, LAB, type Lab, lab } from "./lab.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { GATE, D1 } = bindings as unknown as { readonly GATE: DurableObjectNamespace; readonly D1: D1Database };
 

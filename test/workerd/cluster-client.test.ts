@@ -10,7 +10,7 @@ import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { bytes, eventually, text } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

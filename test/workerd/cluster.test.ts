@@ -5,7 +5,7 @@ import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
 import { internalHeader, internalPath } from "../../src/node/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, steadyGroup, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

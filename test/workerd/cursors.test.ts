@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import { type Kept, lab } from "./lab.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

@@ -6,7 +6,7 @@ import { internalHeader, internalOrigin, internalPath, type NodeStatus } from ".
 import { memberRecord, recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { faults } from "./faults.ts";
 import { type Answer, bytes, eventually, json, refusalOf, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -7,7 +7,7 @@ import { replicas } from "../../src/classes/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Shop } from "./shop.ts";
 import { patience } from "../support/patience.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { CART, SHOP } = env as unknown as {
   readonly CART: DurableObjectNamespace<Cart>;

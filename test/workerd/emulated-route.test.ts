@@ -1,8 +1,8 @@
 /** What follows the headers of a response on the emulator's network. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { delayContent, Route } from "../../src/emulator/network/route.ts";
-import { type Site, world } from "../../src/emulator/network/world.ts";
+import { delayContent, Route } from "../../src/tools/emulator/network/route.ts";
+import { type Site, world } from "../../src/tools/emulator/network/world.ts";
 
 function delayed(response: Response, signal: AbortSignal | null = null): Response {
   const site: Site = { region: "weur", durableAtMs: 0 };

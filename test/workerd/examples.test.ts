@@ -6,7 +6,7 @@ import type { Env } from "../../docs/examples/src/env.ts";
 import worker from "../../docs/examples/src/worker.ts";
 import { eventually } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const env = given as unknown as Env;
 

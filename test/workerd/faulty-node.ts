@@ -1,8 +1,8 @@
 /** The shipped node with variables, a network and a state machine that apply the test's faults. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { platformError } from "../../src/emulator/network/rules.ts";
-import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
+import { platformError } from "../../src/tools/emulator/network/rules.ts";
+import { networkOver, type PeerCall } from "../../src/tools/emulator/node-network.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";

@@ -7,7 +7,7 @@ import type { Entry } from "../../src/raft/entry.ts";
 import type { AppendEntries, Message, RequestVote } from "../../src/raft/message.ts";
 import { faults } from "./faults.ts";
 import { type Answer, putCommand, refusalOf, type StoredState, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

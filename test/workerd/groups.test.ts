@@ -8,7 +8,7 @@ import { internalPath } from "../../src/node/protocol/calls.ts";
 import { type ApiAnswer, ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, refusalOf, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { replicas } from "../../src/classes/caller/replicas.ts";
 import { definitions, type Habits, habits } from "./habits.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { HABITS, GATE } = env as unknown as {
   readonly HABITS: DurableObjectNamespace<Habits>;

@@ -9,7 +9,7 @@ import { eventually, TestGroup } from "./test-group.ts";
 import { env } from "cloudflare:workers";
 import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -4,7 +4,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { replicas } from "../../src/index.ts";
 import { idWithText } from "../../src/classes/calls/ids.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { NOTES, OLD_NOTES } = env as unknown as Record<"NOTES" | "OLD_NOTES", DurableObjectNamespace>;
 const notes = replicas(NOTES);

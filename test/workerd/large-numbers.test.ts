@@ -11,7 +11,7 @@ import { internalPath } from "../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { EventReader } from "../support/event-reader.ts";
 import { bytes, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 type Json = Record<string, unknown>;
 

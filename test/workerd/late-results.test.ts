@@ -6,7 +6,7 @@ import { deleteOperation, keysWithPrefix, single } from "../../src/store/model/o
 import { decodeResult } from "../../src/store/model/result-codec.ts";
 import { ApiClient } from "./api-client.ts";
 import { bytes, calm, eventually, TestGroup, text } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   await reset();

@@ -5,7 +5,7 @@ import type { Timing } from "../../src/support/settings/timing.ts";
 import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { faults } from "./faults.ts";
 import { awake, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 /** A heartbeat every six seconds, and a lease of almost a minute. */
 const slow: Timing = { ...awake, electionMinMs: 60_000, electionMaxMs: 70_000 };

@@ -9,7 +9,7 @@ import { replicas } from "../../src/classes/caller/replicas.ts";
 import type { Room } from "./room.ts";
 import { eventually } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { ROOM } = env as unknown as { readonly ROOM: DurableObjectNamespace<Room> };
 const rooms = replicas(ROOM);

@@ -4,7 +4,7 @@ import { afterEach, expect, test } from "vitest";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

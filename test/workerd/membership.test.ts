@@ -6,7 +6,7 @@ import { ApiClient, membersOf } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { internalHeader, internalPath } from "../../src/node/protocol/calls.ts";
 import { bytes, calm, eventually, refusalOf, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 /** Stopped after each test, even after a failure. */
 const writers: AbortController[] = [];

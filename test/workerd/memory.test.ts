@@ -6,7 +6,7 @@ import { useBudget } from "../support/use-budget.ts";
 import { ApiClient } from "./api-client.ts";
 import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

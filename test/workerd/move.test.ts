@@ -12,7 +12,7 @@ import type { Cart } from "./cart.ts";
 import type { Sink } from "./gate-objects.ts";
 import { LAB, lab } from "./lab.ts";
 import { type Moving, movingTables } from "./moving.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { CART, MOVING, SINK } = env as unknown as {
   readonly MOVING: DurableObjectNamespace<Moving>;

@@ -10,7 +10,7 @@ import { Random } from "../sim/random.ts";
 import { LAB, lab } from "./lab.ts";
 import { rowsOf } from "./node-rows.ts";
 import type { Ported, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
   readonly DRIZZLE: DurableObjectNamespace<WithDrizzle>;

@@ -6,7 +6,7 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
 import { brisk, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -1,7 +1,7 @@
 /** Tests readers that take nothing for longer than a node waits for them. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 import { maxUntakenMs } from "../../src/node/protocol/stream.ts";
 import { patience } from "../support/patience.ts";
 import { NumberGroup } from "./number-node.ts";

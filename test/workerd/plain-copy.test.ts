@@ -7,7 +7,7 @@ import { groupTarget } from "../../src/group/base/target.ts";
 import { groupEnvironment } from "../../src/group/client/binding-clients.ts";
 import { copyToPlain } from "../../src/classes/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { SINK } = env as unknown as { readonly SINK: DurableObjectNamespace };
 const targetOf = (name: string) => groupTarget(groupEnvironment(LAB, env), name, 30_000);

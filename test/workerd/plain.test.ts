@@ -6,7 +6,7 @@ import { afterEach, expect, test } from "vitest";
 import type * as library from "../../src/index.ts";
 import * as plain from "../../src/plain.ts";
 import { Notes, textsIn } from "./movable-objects.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { replicas } = plain as unknown as typeof library;
 const { NOTES, UNMOVABLE_NOTES: PLAIN } = env as unknown as Record<

@@ -6,7 +6,7 @@ import type { NodeStatus } from "../../src/node/protocol/calls.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { calm, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const isCut = faults.isCut.bind(faults);
 

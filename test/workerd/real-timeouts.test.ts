@@ -12,7 +12,7 @@ import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { awake, brisk, bytes, calm, eventually, steady, TestGroup } from "./test-group.ts";
 import { openSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterAll(async () => {
   faults.clear();

@@ -10,7 +10,7 @@ import { replicas } from "../../src/classes/caller/replicas.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const { CART } = env as unknown as { readonly CART: DurableObjectNamespace<Cart> };
 

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { createApp } from "../../src/deployment/app.ts";
 import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const binding = Reflect.get(exports, "Raft") as LoopbackForExport<typeof Raft>;
 const raft = connect(binding, { group: "reset" });

@@ -6,7 +6,7 @@ import { readMembers } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { awake, brisk, eventually, TestGroup } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

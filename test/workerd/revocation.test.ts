@@ -11,7 +11,7 @@ import type { Env } from "../../src/support/settings/env.ts";
 import { faults } from "./faults.ts";
 import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -8,7 +8,7 @@ import type { Sql } from "../../src/support/sql/sql.ts";
 import { faults } from "./faults.ts";
 import { bytes, eventually, putCommand, TestGroup, calm } from "./test-group.ts";
 import { ApiClient } from "./api-client.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 const log = { keepEntries: 20, keepBytes: 1_000_000, maxEntries: 60, maxBytes: 10_000_000, maxPageBytes: 500 };
 

@@ -14,7 +14,7 @@ import { log } from "../store/machine/arbitraries.ts";
 import { Expectations } from "../store/machine/expectations.ts";
 import { increment, put, range, remove, txn } from "../store/machine/requests.ts";
 import { StoreOver } from "../store/machine/store-over.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(() => reset());
 

@@ -9,7 +9,7 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { TestGroup, eventually } from "./test-group.ts";
 import { internalPath } from "../../src/node/protocol/calls.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -8,7 +8,7 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

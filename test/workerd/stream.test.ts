@@ -9,7 +9,7 @@ import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
 import { eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

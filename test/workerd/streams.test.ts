@@ -9,7 +9,7 @@ import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { type Answer, bytes, eventually, refusalOf, steady } from "./test-group.ts";
 import { askForStream, openStream, TestStream } from "./test-stream.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

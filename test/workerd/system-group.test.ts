@@ -11,7 +11,7 @@ import type { Env } from "../../src/support/settings/env.ts";
 import { oneKey, putOperation, rangeOperation, single } from "../../src/store/model/operations.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import { faults } from "./faults.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { faults } from "./faults.ts";
 import { type Ring, TimerGroup } from "./timer-node.ts";
 import { calm, eventually } from "./test-group.ts";
-import { reset } from "../../src/local/plugin-reset.ts";
+import { reset } from "../../src/tools/local/plugin-reset.ts";
 
 afterEach(async () => {
   faults.clear();

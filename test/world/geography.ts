@@ -1,6 +1,6 @@
 /** Where the objects, isolates and clients of a world are, and how far apart. */
 
-import { type Region as AnyRegion, roundTripMs as betweenRegionsMs } from "../../src/emulator/network/rules.ts";
+import { type Region as AnyRegion, roundTripMs as betweenRegionsMs } from "../../src/tools/emulator/network/rules.ts";
 import { type MapName, maps, type Region, roundTripMs } from "./map.ts";
 
 const withinRegionMs = 8;

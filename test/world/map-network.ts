@@ -1,6 +1,6 @@
 /** Delivers messages after the distance between their places. */
 
-import { distances, sickness, transferMs } from "../../src/emulator/network/rules.ts";
+import { distances, sickness, transferMs } from "../../src/tools/emulator/network/rules.ts";
 import type { Random } from "../sim/random.ts";
 import { type Delivery, Network, type Passage } from "../system/network.ts";
 import type { Geography } from "./geography.ts";

@@ -1,8 +1,8 @@
 /** A deployment on a map or in Cloudflare's regions, under the rules of its network, with its callers, its operator and its bill. */
 
 import { parse } from "smol-toml";
-import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
-import { type Layout, presets } from "../../src/config/defaults.ts";
+import { wranglerToml } from "../../src/tools/cli/init/wrangler-toml.ts";
+import { type Layout, presets } from "../../src/tools/config/defaults.ts";
 import type { KeyValueNode } from "../../src/store/node.ts";
 import { scheduled } from "../../src/deployment/scheduled.ts";
 import { profiles } from "../../src/support/settings/timing.ts";

@@ -96,7 +96,16 @@ function batches(headers: () => Record<string, string>): Load["run"] {
 }
 
 async function importKeys({ root, origin }: MeteredWorker, group: string, count: number): Promise<void> {
-  const words = [join(root, "src/cli/main.ts"), "--url", origin, "--group", group, "import", "-", "--format=ndjson"];
+  const words = [
+    join(root, "src/tools/cli/main.ts"),
+    "--url",
+    origin,
+    "--group",
+    group,
+    "import",
+    "-",
+    "--format=ndjson",
+  ];
   const imported = promisify(execFile)(process.execPath, words);
   imported.child.stdin?.end(linesOf(entriesOf(crypto.randomUUID(), count)));
   await imported;

@@ -5,7 +5,7 @@ import { join, relative, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Plugin } from "esbuild";
 import { Pool } from "undici";
-import { bundle } from "../../../src/local/bundle.ts";
+import { bundle } from "../../../src/tools/local/bundle.ts";
 import { projectPath, readDeployment } from "../../lib/deployment.ts";
 import { prepareWorkerd } from "../bare-workerd.ts";
 import { deleteFolder, newFolder } from "../scratch.ts";

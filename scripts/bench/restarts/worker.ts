@@ -1,7 +1,7 @@
 /** Stores orders in a plain object or in a wrapped one, at `/CONTESTANT/OBJECT/COMMAND/ORDER`. */
 
 import { DurableObject, env as bindings } from "cloudflare:workers";
-import { commits } from "../../../src/emulator/network/rules.ts";
+import { commits } from "../../../src/tools/emulator/network/rules.ts";
 import { replicas, replicate } from "../../../src/index.ts";
 import { objectName } from "../../../src/node/protocol/calls.ts";
 

@@ -8,7 +8,7 @@ import { TestWorker } from "../../group/test-worker.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 test("the page finds its script behind a proxy that removes a prefix", async () => {
-  const html = readFileSync(join(projectPath, "src/console/index.html"), "utf8");
+  const html = readFileSync(join(projectPath, "src/tools/console/index.html"), "utf8");
   const assets = { fetch: async () => new Response(html, { headers: { "content-type": "text/html" } }) };
   const worker = new TestWorker(undefined, { RAFT_CONSOLE: assets as never });
   const page = await worker.send("GET", "/", { headers: { accept: "text/html" } });

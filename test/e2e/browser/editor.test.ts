@@ -213,7 +213,7 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await click(page, "Save");
     await shows(page, "2 versions");
     await click(page, "Upload…");
-    const file = `${import.meta.dirname}/../../../src/console/index.html`;
+    const file = `${import.meta.dirname}/../../../src/tools/console/index.html`;
     await page.getByLabel("File", { exact: true }).setInputFiles(file);
     await shows(page, "The type changes from text/plain to text/html.");
     await page.getByLabel("Keep the type").check();

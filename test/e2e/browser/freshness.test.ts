@@ -3,7 +3,7 @@
 import type { Locator, Page, Request } from "playwright-core";
 import { describe, expect, test } from "vitest";
 import { connect, type GroupState, RaftAdmin, type RaftClient } from "../../../src/client/index.ts";
-import { calmTiming } from "../../../src/local/calm-timing.ts";
+import { calmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { patience } from "../patience.ts";
 import { consolePages, isBrowserMissing } from "./pages.ts";
 

@@ -10,7 +10,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser, launchBrowser } from "../../../scripts/lib/browser.ts";
 import { bundleLab, readStoryFiles } from "../../../scripts/lib/lab.ts";
-import { damages, stepOf, stories } from "../../lab/stories.ts";
+import { damages, stepOf, stories } from "../../tools/lab/stories.ts";
 import { patience } from "../patience.ts";
 
 const hasBrowser = findBrowser() !== undefined;

@@ -1,8 +1,8 @@
 /** Tests which store `connect` finds in workerd, with stand-ins that refuse each call with their own name. */
 
 import { afterAll, expect, test } from "vitest";
-import { bundle } from "../../../src/local/bundle.ts";
-import { type LocalWorker, startWorkers } from "../../../src/local/local-worker.ts";
+import { bundle } from "../../../src/tools/local/bundle.ts";
+import { type LocalWorker, startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 async function scriptOf(exported: string, mode = "production"): Promise<string> {

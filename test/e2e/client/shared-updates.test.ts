@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-updates-"));

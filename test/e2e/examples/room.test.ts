@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { findBrowser } from "../../../scripts/lib/browser.ts";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { patience } from "../patience.ts";
 

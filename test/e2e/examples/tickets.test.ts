@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../../scripts/lib/browser.ts";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { EventReader } from "../../support/event-reader.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { visit } from "../../support/visitor.ts";

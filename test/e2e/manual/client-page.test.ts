@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { bundleWorker } from "../../../src/local/bundle.ts";
+import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { type LocalCluster, startProjectCluster } from "../../support/project-cluster.ts";
 import { clientPrograms, exampleHost, patternOf } from "../../support/examples.ts";
 import { recipeModules } from "../../support/recipes.ts";

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBrowser } from "../../../scripts/lib/browser.ts";
 import { bundleConsole, consoleModule } from "../../../scripts/lib/console.ts";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { Raftctl } from "../../support/raftctl.ts";
 import { projectPath } from "../../support/source-tree.ts";

@@ -193,7 +193,7 @@ test("the Workers and recipes of the manual compile in a new project", async () 
 const ownTest = readBlocks("README.md").find(({ text }) => text.includes("startCluster"))?.text ?? "";
 const runnable = ownTest
   .replace("node:test", import.meta.resolve("vitest"))
-  .replace("durable-raft/testing", import.meta.resolve("../../../src/local/testing.ts"));
+  .replace("durable-raft/testing", import.meta.resolve("../../../src/tools/local/testing.ts"));
 await import(`data:text/javascript,${encodeURIComponent(runnable)}`);
 
 test("the class on the manual's first page is that of the README, whose example runs", () => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../../src/client/index.ts";
-import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { readBlocks } from "../../support/examples.ts";
 import { compileFolder } from "../../support/page-programs.ts";
@@ -110,7 +110,7 @@ test("all blocks compile, and the counter has at most 35 lines", () => {
 
 test.each(["counter", "released"] as const)("the page's test passes for the program %s", async (name) => {
   const cwd = join(folder, name);
-  const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/local/testing.ts");
+  const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/tools/local/testing.ts");
   writeFileSync(join(cwd, "counter.test.mjs"), text);
   const running = promisify(execFile)(process.execPath, ["--test", "--test-reporter=tap"], { cwd });
   expect((await running.catch((error: unknown) => error as { stdout: string })).stdout).toContain("# pass 1");

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { add, writeFiles } from "../../support/added-project.ts";
 import { projectPath } from "../../support/source-tree.ts";
 

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { bundleWorker } from "../../../src/local/bundle.ts";
-import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { bundleWorker } from "../../../src/tools/local/bundle.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { patience } from "../patience.ts";
 

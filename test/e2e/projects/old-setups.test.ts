@@ -1,7 +1,7 @@
 /** Tests that a runtime or a setting that is too old for a replicated class is named with its remedy. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { steady } from "../../support/steady-timing.ts";
 
 const objects = { WAITER: "Waiter", WRAPPED: "NamelessWrapped", EXTENDING: "NamelessExtending" };

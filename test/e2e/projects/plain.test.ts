@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const contents = `import { replicate } from "durable-raft";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-settings-"));

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { jurisdictions } from "../../../src/config/defaults.ts";
-import { readProject } from "../../../src/local/project.ts";
-import { wranglerToml } from "../../../src/cli/init/wrangler-toml.ts";
-import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
+import { jurisdictions } from "../../../src/tools/config/defaults.ts";
+import { readProject } from "../../../src/tools/local/project.ts";
+import { wranglerToml } from "../../../src/tools/cli/init/wrangler-toml.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
 const counterBinding = '{ name = "COUNTERS", class_name = "Counter" }';

@@ -2,10 +2,10 @@
 
 import { execFile, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { EtcdGateway } from "../../../src/cli/etcd/gateway.ts";
-import { type KeyValue, txnJson } from "../../../src/cli/etcd/messages.ts";
-import { CliError } from "../../../src/cli/exit.ts";
-import { parseTxn, type Request } from "../../../src/cli/txn-text.ts";
+import { EtcdGateway } from "../../../src/tools/cli/etcd/gateway.ts";
+import { type KeyValue, txnJson } from "../../../src/tools/cli/etcd/messages.ts";
+import { CliError } from "../../../src/tools/cli/exit.ts";
+import { parseTxn, type Request } from "../../../src/tools/cli/txn-text.ts";
 import { type EtcdServer, startEtcd } from "../../store/etcd/compare/etcd-server.ts";
 import { extent } from "../../support/extent.ts";
 

@@ -2,8 +2,8 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { withCalmTiming } from "../../../src/local/calm-timing.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 
 test.each([
   ["with", []],

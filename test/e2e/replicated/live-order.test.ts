@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { live } from "../../../src/classes/live/index.ts";
-import { withCalmTiming } from "../../../src/local/calm-timing.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 
 test("a short message does not pass a long one for which the object has no space", async () => {
   const { compatibilityDate, compatibilityFlags } = readDeployment();

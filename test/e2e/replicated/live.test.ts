@@ -4,8 +4,8 @@ import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "undici";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { withCalmTiming } from "../../../src/local/calm-timing.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { live, type LiveConnection, LiveError } from "../../../src/classes/live/index.ts";
 import { patience } from "../patience.ts";
 

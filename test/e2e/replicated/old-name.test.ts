@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { withCalmTiming } from "../../../src/local/calm-timing.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 
 const source = `import { DurableObject, env } from "cloudflare:workers";
   import { Replicated, replicas, replicate } from ${JSON.stringify(join(import.meta.dirname, "../../../src/index.ts"))};

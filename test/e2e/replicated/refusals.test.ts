@@ -2,8 +2,8 @@
 
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { withCalmTiming } from "../../../src/local/calm-timing.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { Random } from "../../sim/random.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { afterAll, test } from "vitest";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { visit } from "../../support/visitor.ts";
 import { patience as usualPatience } from "../patience.ts";

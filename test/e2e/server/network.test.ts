@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "vitest";
 import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../../scripts/lib/local-cluster.ts";
-import type { Counts } from "../../../src/emulator/network/world.ts";
+import type { Counts } from "../../../src/tools/emulator/network/world.ts";
 import {
   checkAcknowledged,
   checkContents,

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { bundle } from "../../../src/local/bundle.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
-import { calmTiming } from "../../../src/local/calm-timing.ts";
+import { bundle } from "../../../src/tools/local/bundle.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
+import { calmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { unpack } from "../../released/bundle.ts";
 
 /** A single voter keeps its instance on a busy machine, so the tests can count the starts. */

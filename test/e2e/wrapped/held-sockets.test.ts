@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { afterAll, describe, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import { control } from "../../../src/local/control.ts";
-import { startCluster } from "../../../src/local/testing.ts";
+import { control } from "../../../src/tools/local/control.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { patience } from "../patience.ts";
 

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { patience } from "../patience.ts";

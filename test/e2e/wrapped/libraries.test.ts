@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { AgentClient } from "agents/client";
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { joinTinyBase, joinTldraw, joinYjs } from "./libraries/clients.ts";
 import { answer, halfAnswer, startModel } from "./libraries/model.ts";
 import { patience } from "../patience.ts";

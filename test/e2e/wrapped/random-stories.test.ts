@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startCluster } from "../../../src/local/testing.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
 import { isLong, seeds } from "../../support/extent.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { drawnMembers, membersOf } from "./random-stories/drawn.ts";

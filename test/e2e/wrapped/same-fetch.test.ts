@@ -6,7 +6,7 @@ import { gunzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { extent } from "../../support/extent.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { type BodyPlan, bodyKinds, readings, type ResponsePlan } from "./same-fetch/plans.ts";

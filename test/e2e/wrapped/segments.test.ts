@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import type { Step } from "../../support/wrapped-classes.ts";
 import type { Order } from "../../support/wrapped-worker.ts";
 import type { ObjectStatus } from "../../../src/group/admin.ts";

@@ -3,7 +3,7 @@
 import { newHttpBatchRpcSession } from "capnweb";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { erasingStep } from "../../support/erasing-step.ts";
 import { libraryMethods } from "../../support/library-methods.ts";
 import { steady } from "../../support/steady-timing.ts";

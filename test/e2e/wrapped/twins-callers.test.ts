@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { type LocalWorker, startWorkers } from "../../../src/local/local-worker.ts";
+import { type LocalWorker, startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { isLong } from "../../support/extent.ts";
 import { steady } from "../../support/steady-timing.ts";
 import { patience } from "../patience.ts";

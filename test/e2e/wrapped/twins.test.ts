@@ -2,7 +2,7 @@
 
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { steady } from "../../support/steady-timing.ts";
 import type { stories } from "./twins/stories.ts";
 

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
-import { startWorkers } from "../../../src/local/local-worker.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { isLong } from "../../support/extent.ts";
 import { type Place, places } from "../../support/places.ts";
 import { steady } from "../../support/steady-timing.ts";

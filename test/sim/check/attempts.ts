@@ -2,7 +2,7 @@
 
 import type { Write, WriteResult } from "../store/language.ts";
 import { StoreModel } from "../store/store-model.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 interface Attempt {
   readonly write: Write;

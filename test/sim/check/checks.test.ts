@@ -8,7 +8,7 @@ import { DurabilityGate } from "../output-gate.ts";
 import { calmSettings } from "../settings.ts";
 import { registerLanguage } from "../store/register-store.ts";
 import { Checks, type Watched } from "./checks.ts";
-import { type Rule, Violation } from "../../../src/lab/checks/violation.ts";
+import { type Rule, Violation } from "../../../src/tools/lab/checks/violation.ts";
 
 let checks: Checks;
 

@@ -11,13 +11,13 @@ import type { OutputGate } from "../output-gate.ts";
 import type { Settings } from "../settings.ts";
 import type { StoreLanguage } from "../store/language.ts";
 import { Attempts } from "./attempts.ts";
-import { Elections } from "../../../src/lab/checks/elections.ts";
+import { Elections } from "../../../src/tools/lab/checks/elections.ts";
 import { CommittedLog } from "./committed-log.ts";
-import { LogMatching } from "../../../src/lab/checks/log-matching.ts";
+import { LogMatching } from "../../../src/tools/lab/checks/log-matching.ts";
 import { Storages } from "./storages.ts";
 import { Stamps } from "./stamps.ts";
 import { StoreOracle } from "./store-oracle.ts";
-import { demand, Violation } from "../../../src/lab/checks/violation.ts";
+import { demand, Violation } from "../../../src/tools/lab/checks/violation.ts";
 
 /** The observations of one running instance. */
 export interface Watched {

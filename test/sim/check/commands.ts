@@ -1,7 +1,7 @@
 /** Tracks every request to the key-value store by its bytes, and how often it may be committed. */
 
 import { text } from "../../store/machine/requests.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 interface Asked {
   begun: number;

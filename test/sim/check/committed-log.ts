@@ -7,8 +7,8 @@ import { majorityReached } from "../../../src/raft/quorum.ts";
 import type { DurableImage } from "../disk/durable-image.ts";
 import type { AppliedCommand } from "../disk/write-record.ts";
 import type { Storages } from "./storages.ts";
-import { equalEntries } from "../../../src/lab/checks/log-matching.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { equalEntries } from "../../../src/tools/lab/checks/log-matching.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 interface Committed {
   readonly entry: Entry;

@@ -2,7 +2,7 @@
 
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 /** Stamps and clocks have whole milliseconds, so each node that adopts the time may add an error of one. */
 const roundingMs = 2;

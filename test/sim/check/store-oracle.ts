@@ -14,7 +14,7 @@ import type { Entry } from "../../../src/raft/entry.ts";
 import { range, text, watchOf } from "../../store/machine/requests.ts";
 import { ReferenceStore } from "../../store/machine/reference.ts";
 import { Commands } from "./commands.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 interface Expected {
   readonly result: CommandResult;

@@ -3,7 +3,7 @@
 import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/store/model/watch-model.ts";
 import { eventLine } from "../../store/machine/watch/watching.ts";
 import type { StoreOracle } from "./store-oracle.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 export class WatchRecord {
   private readonly id: string;

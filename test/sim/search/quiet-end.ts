@@ -3,7 +3,7 @@
 import { maxOutOfTouchMs } from "../../../src/node/turn/subscriptions.ts";
 import { isJoint } from "../../../src/raft/configuration.ts";
 import { mayPromote } from "../../../src/raft/promotions.ts";
-import { Violation } from "../../../src/lab/checks/violation.ts";
+import { Violation } from "../../../src/tools/lab/checks/violation.ts";
 import { canDecide, isLost, possibleConfigurations } from "../possible-configurations.ts";
 import type { Setup } from "../setup.ts";
 import type { SimulatedNode } from "../simulated-node.ts";

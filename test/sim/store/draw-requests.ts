@@ -3,7 +3,7 @@
 import type { Command, CommandBody, Compare, LeaseId, Operation } from "../../../src/store/model/model.ts";
 import type { Query } from "../../../src/store/model/query-model.ts";
 import { bytes, increment, list, put, range, remove, txn } from "../../store/machine/requests.ts";
-import type { KeyValueCall } from "../../../src/linearizability/key-value-call.ts";
+import type { KeyValueCall } from "../../../src/tools/linearizability/key-value-call.ts";
 import type { Random } from "../random.ts";
 import type { StoreSettings } from "../settings.ts";
 

@@ -1,6 +1,6 @@
 /** A client that watches the small store, and changes its node only when the connection is lost. */
 
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 import type { Instance } from "../instance.ts";
 import type { Setup } from "../setup.ts";
 import type { SimulatedNode } from "../simulated-node.ts";

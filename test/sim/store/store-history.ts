@@ -2,12 +2,12 @@
 
 import type { CommandResult, Item, OperationResult, TxnResult } from "../../../src/store/model/model.ts";
 import type { QueryAnswer } from "../../../src/store/model/query-model.ts";
-import { checkLinearizability } from "../../../src/linearizability/check.ts";
-import type { Operation } from "../../../src/linearizability/history.ts";
-import type { KeyValueAnswer, KeyValueCall, Seen } from "../../../src/linearizability/key-value-call.ts";
-import { modelOfRevisions } from "../../../src/linearizability/key-value-model.ts";
+import { checkLinearizability } from "../../../src/tools/linearizability/check.ts";
+import type { Operation } from "../../../src/tools/linearizability/history.ts";
+import type { KeyValueAnswer, KeyValueCall, Seen } from "../../../src/tools/linearizability/key-value-call.ts";
+import { modelOfRevisions } from "../../../src/tools/linearizability/key-value-model.ts";
 import { text } from "../../store/machine/requests.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 
 /** Histories with many unknown outcomes that need more are too expensive. Almost none needs a hundredth of it. */
 const maxConfigurations = 50_000;

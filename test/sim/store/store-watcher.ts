@@ -3,7 +3,7 @@
 import type { WatchRequest } from "../../../src/store/model/watch-model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../../src/store/model/watch-codec.ts";
 import { watchOf } from "../../store/machine/requests.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 import { WatchRecord } from "../check/watch-record.ts";
 import type { Random } from "../random.ts";
 import type { Setup } from "../setup.ts";

@@ -2,7 +2,7 @@
 
 import { ByteWriter } from "../../../src/support/bytes/records.ts";
 import type { CommittedCommand, StateMachine } from "../../../src/node/state-machine.ts";
-import { demand } from "../../../src/lab/checks/violation.ts";
+import { demand } from "../../../src/tools/lab/checks/violation.ts";
 import type { Cells } from "../disk/cells.ts";
 
 /** A write without a name, which no client has sent. */

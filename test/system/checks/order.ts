@@ -1,6 +1,6 @@
 /** Checks that reads and writes are linearizable. */
 
-import { checkRevisionOrder, type RevisionSeen } from "../../../src/linearizability/revision-order.ts";
+import { checkRevisionOrder, type RevisionSeen } from "../../../src/tools/linearizability/revision-order.ts";
 import { demand } from "../breach.ts";
 import { type RecordedRequest, type RequestOf, requestsOf, describe, isDone } from "../record.ts";
 import type { CommittedHistory } from "./committed-history.ts";

@@ -1,6 +1,6 @@
 /** Steps under the rules of Cloudflare's network: clocks that lag, long work, and peers that hang. */
 
-import { clock, drawSkewed } from "../../../src/emulator/network/rules.ts";
+import { clock, drawSkewed } from "../../../src/tools/emulator/network/rules.ts";
 import { clockMarginMsOf, readTiming } from "../../../src/support/settings/timing.ts";
 import { KeyValueNode } from "../../../src/store/node.ts";
 import { KeyValueMachine } from "../../../src/store/machine/machine.ts";

@@ -3,9 +3,9 @@
 import { hash } from "node:crypto";
 import { vi } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
-import { exitCodeOf } from "../../../src/cli/exit.ts";
-import { createProgram } from "../../../src/cli/program.ts";
-import { Output } from "../../../src/cli/terminal/output.ts";
+import { exitCodeOf } from "../../../src/tools/cli/exit.ts";
+import { createProgram } from "../../../src/tools/cli/program.ts";
+import { Output } from "../../../src/tools/cli/terminal/output.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, Replicated } from "../../../src/index.ts";
 import { stubOf } from "../../../src/classes/caller/stub.ts";

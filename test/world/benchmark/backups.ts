@@ -1,6 +1,6 @@
 /** Measures one cron trigger that finds many changed groups. */
 
-import { presets } from "../../../src/config/defaults.ts";
+import { presets } from "../../../src/tools/config/defaults.ts";
 import type { Figure } from "./scenes.ts";
 import { inProject, minute, type World } from "../world.ts";
 

@@ -1,6 +1,6 @@
 /** What callers in Europe notice when a region is sick or hangs, and whether a healthy group stays calm. */
 
-import { commits } from "../../../src/emulator/network/rules.ts";
+import { commits } from "../../../src/tools/emulator/network/rules.ts";
 import type { Fault } from "../map-network.ts";
 import { atRandom, begin, every, type Figure, quantile, repeat, restMs, served, warm } from "./scenes.ts";
 import { type Answer, User } from "../user.ts";

@@ -1,7 +1,7 @@
 /** Tests that a restart loses the writes that are not confirmed yet, and what that costs a caller. */
 
 import { expect, test } from "vitest";
-import { presets } from "../../../src/config/defaults.ts";
+import { presets } from "../../../src/tools/config/defaults.ts";
 import { begin, served, warm } from "../benchmark/scenes.ts";
 import { inProject, inWorld, usualSettings, type World } from "../world.ts";
 

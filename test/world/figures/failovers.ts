@@ -1,6 +1,6 @@
 /** How long the callers of a busy group wait during a deploy, or after the loss of the leader. */
 
-import { type Layout, presets } from "../../../src/config/defaults.ts";
+import { type Layout, presets } from "../../../src/tools/config/defaults.ts";
 import { type Place, placesOf } from "../map.ts";
 import {
   atRandom,

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { key, type RaftClient, type RaftError } from "../../../src/client/index.ts";
-import { platformError } from "../../../src/emulator/network/rules.ts";
+import { platformError } from "../../../src/tools/emulator/network/rules.ts";
 import type { RequestLine } from "../../../src/node/protocol/monitor.ts";
 import type { Fault } from "../map-network.ts";
 import { served } from "../benchmark/scenes.ts";

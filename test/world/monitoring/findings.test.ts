@@ -9,7 +9,7 @@ import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { noteBackups } from "../../../src/store/backup/archive/outcomes.ts";
 import { type FindingCode, findingCodes, type Health } from "../../../src/deployment/health/findings.ts";
 import { StoreClient } from "../../../src/store/service/store.ts";
-import { presets } from "../../../src/config/defaults.ts";
+import { presets } from "../../../src/tools/config/defaults.ts";
 import { adding } from "../../../src/store/model/restore-records.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";

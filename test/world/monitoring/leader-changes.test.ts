@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import type { GroupState } from "../../../src/client/index.ts";
-import { presets } from "../../../src/config/defaults.ts";
+import { presets } from "../../../src/tools/config/defaults.ts";
 import { profiles } from "../../../src/support/settings/timing.ts";
-import { describeLeaderChange } from "../../../src/support/leader-change.ts";
+import { describeLeaderChange } from "../../../src/tools/shared/leader-change.ts";
 import { inProject, type World } from "../world.ts";
 
 const write = (project: World) => project.ask("enam", "PUT", "kv/k", { body: "v" });

@@ -2,9 +2,9 @@
 
 import { vi } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
-import { exitCodeOf, messageOf } from "../../../src/cli/exit.ts";
-import { createProgram } from "../../../src/cli/program.ts";
-import { Output } from "../../../src/cli/terminal/output.ts";
+import { exitCodeOf, messageOf } from "../../../src/tools/cli/exit.ts";
+import { createProgram } from "../../../src/tools/cli/program.ts";
+import { Output } from "../../../src/tools/cli/terminal/output.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { exactlyOnce, KeyValueNode, raftGroup, replicas, Replicated } from "../../../src/index.ts";
 import { env as workerEnv } from "../../fuzz/durable-object.ts";

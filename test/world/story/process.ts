@@ -12,7 +12,7 @@ import type { TimerOptions } from "node:timers";
 import { syncBuiltinESMExports } from "node:module";
 import { Socket } from "node:net";
 import timers from "node:timers/promises";
-import { Output } from "../../../src/cli/terminal/output.ts";
+import { Output } from "../../../src/tools/cli/terminal/output.ts";
 
 interface Surroundings {
   fetch(to: string, init: RequestInit): Promise<Response>;

@@ -3,10 +3,10 @@
 import { hash } from "node:crypto";
 import type { Command } from "commander";
 import { createApp } from "../../../src/deployment/app.ts";
-import { exitCodeOf } from "../../../src/cli/exit.ts";
-import { createProgram } from "../../../src/cli/program.ts";
+import { exitCodeOf } from "../../../src/tools/cli/exit.ts";
+import { createProgram } from "../../../src/tools/cli/program.ts";
 import { connect, type ConnectOptions, type RaftClient } from "../../../src/client/index.ts";
-import { type Layout, presets } from "../../../src/config/defaults.ts";
+import { type Layout, presets } from "../../../src/tools/config/defaults.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { type Replica, replicas, replicate, Replicated } from "../../../src/index.ts";
 import { KeyValueNode } from "../../../src/store/node.ts";

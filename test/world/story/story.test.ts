@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { createProgram } from "../../../src/cli/program.ts";
+import { createProgram } from "../../../src/tools/cli/program.ts";
 import { RaftClient } from "../../../src/client/client.ts";
 import { privateKinds } from "../../../src/store/model/private-keys.ts";
 import { isLong } from "../../support/extent.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
-import type { TestCluster } from "../../../../src/local/testing.ts";
+import type { TestCluster } from "../../../../src/tools/local/testing.ts";
 import type { RoomState } from "./room.ts";
 import type { Action, Exchange } from "./story.ts";
 

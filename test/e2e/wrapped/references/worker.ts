@@ -3,7 +3,7 @@
 // The stubs are `Loose`.
 // oxlint-disable typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return, typescript/no-unsafe-argument
 
-import { networkOver } from "../../../../src/emulator/node-network.ts";
+import { networkOver } from "../../../../src/tools/emulator/node-network.ts";
 import { movable, replicas, replicate } from "../../../../src/index.ts";
 import { ReplicatedObject } from "../../../../src/node/replicated-object.ts";
 import { type Place, places, putAt, takeFrom } from "../../../support/places.ts";

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { endOfParts, encodeLengthPrefixed } from "../../../../src/support/bytes/parts.ts";
 import { ClusterClient } from "../../../../src/group/client/cluster-client.ts";
 import { ApiError } from "../../../../src/group/base/errors.ts";
-import { platformError } from "../../../../src/emulator/network/rules.ts";
+import { platformError } from "../../../../src/tools/emulator/network/rules.ts";
 import { maxBatchBytes } from "../../../../src/node/protocol/batch.ts";
 import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../../src/node/protocol/bundle.ts";
 import { internalHeader, internalPath, type CallOutcome } from "../../../../src/node/protocol/calls.ts";

@@ -1,0 +1,238 @@
+/**
+ * Extends `backup --all-groups` and `restore --all-groups` to the objects of the planned classes.
+ *
+ * A deployment can have Durable Objects of replicated classes beside the groups of its store, and a move to a new
+ * deployment must take them along. A class is planned if `RAFT_BACKUP_PLAN` lists it. Objects that are deleted or moved
+ * to a plain class are left out.
+ */
+
+import { type Command, Option } from "commander";
+import { type ObjectClasses, type ObjectPage, type ObjectRestoreResult, RaftError } from "../../../client/index.ts";
+import { type Context, contextOf, untilInterrupted } from "../context.ts";
+import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
+import { plural } from "../../../support/format.ts";
+import { visible } from "../terminal/visible.ts";
+import type { RestoreFlags } from "./backup-file.ts";
+import { inLanes } from "./each-group.ts";
+import { noteLeftBehind, titleOf } from "./object-classes.ts";
+
+type ListedObject = ObjectPage["objects"][number];
+
+interface Visit extends Context {
+  readonly className: string;
+  readonly object: ListedObject;
+  readonly options: { readonly timeoutMs: number | undefined; readonly signal: AbortSignal };
+  /** Prints a warning that begins with the object's name. */
+  readonly warn: (text: string) => void;
+}
+
+interface Operation {
+  /** Completes a line such as "3 objects saved". */
+  readonly done: string;
+  /** Returns false if it has skipped the object. */
+  readonly run: (visit: Visit) => Promise<boolean>;
+}
+
+const pageObjects = 1000;
+
+/**
+ * Saves every object that exists, whether or not it is known to have changed. An object announces its first change
+ * after a backup with a notice in the bucket. That notice may still be on its way, so saving only the objects with a
+ * notice could miss writes.
+ */
+export const savingObjects: Operation = {
+  done: "saved to the bucket",
+  async run({ connection, className, object: { group, state }, options, warn }) {
+    if (state === "absent") warn("is left out, because it was never restored from an earlier deployment.");
+    if (state !== "present") return false;
+    await connection.administer((admin) => admin.backUpObject(className, { group }, options));
+    return true;
+  },
+};
+
+export function effectsOption(): Option {
+  return new Option("--effects <choice>", "what becomes of the effects that were pending in a backup").choices([
+    "send",
+    "drop",
+  ]);
+}
+
+/** For `catch`: lists the effects of a backup that needs a choice, and names the flag for it. */
+export function listingEffects(title: string, { output }: Context): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof RaftError) || error.code !== "effects_pending") throw error;
+    const { count, effects } = error.facts as { count: number; effects: { id: string; target: string }[] };
+    for (const { id, target } of effects) output.note(visible(`${title}: ${target}, idempotency key ${id}`));
+    const cause = `The backup has ${plural(count, "pending effect")}, which may have been sent since.`;
+    throw new CliError(`${cause} Add --effects send or --effects drop.`, exitCode.refused);
+  };
+}
+
+/** @param report gets the result for each object */
+export function restoringObjects(
+  flags: RestoreFlags,
+  report?: (result: ObjectRestoreResult) => Promise<void>,
+): Operation {
+  const { keepExisting = false, dryRun = false } = flags;
+  return {
+    done: dryRun ? "would be restored" : "restored",
+    async run(visit) {
+      const { state, last_backup: last } = visit.object;
+      if (state === "present" && keepExisting) return false;
+      if (dryRun) return last !== null;
+      const result = await restore(visit, flags);
+      if (result !== null) await report?.(result);
+      return result !== null;
+    },
+  };
+}
+
+async function restore(visit: Visit, { time, effects }: RestoreFlags): Promise<ObjectRestoreResult | null> {
+  const { connection, className, object, options, warn } = visit;
+  let result;
+  try {
+    const { group } = object;
+    result = await connection
+      .administer((admin) => admin.restoreObject(className, { group }, { ...options, time, effects }))
+      .catch(listingEffects(titleOf({ ...object, class: className }), visit));
+  } catch (error) {
+    // A missing backup is no failure if the object has not had its first backup yet, or if it was created after the
+    // chosen time.
+    const mayHaveNone = object.last_backup === null || time !== undefined;
+    if (!(error instanceof RaftError) || error.code !== "not_found" || !mayHaveNone) throw error;
+    warn(`is left as it is. ${messageOf(error)}`);
+    return null;
+  }
+  const { restored, saved, unrestored } = result;
+  if (unrestored !== null) {
+    const cause = "It was called before its restore, so it got a backup of this deployment.";
+    const advice = `For its earlier data, run \`raftctl objects restore\` with --backup ${unrestored.id}`;
+    throw new CliError(`${cause} ${advice}`, exitCode.ambiguous);
+  }
+  if (restored.other_deployment && saved !== null) {
+    warn(`already had data here, which is now in the backup ${saved.id}`);
+  }
+  return result;
+}
+
+/**
+ * Runs `inGroups`, and then the operation on each object. The groups come first, because the alarm handler of a
+ * restored object may use them. A failure does not stop the remaining work. Scripts expect one result for each group on
+ * standard output, so objects are reported on standard error.
+ */
+export async function inGroupsAndObjects(
+  command: Command,
+  inGroups: () => Promise<void>,
+  operation: Operation,
+): Promise<void> {
+  const context = contextOf(command);
+  const found = await listClasses(context);
+  const failures: CliError[] = [];
+  const collect = (error: unknown): void => {
+    if (!(error instanceof CliError) || exitCodeOf(error) === exitCode.denied) throw error;
+    failures.push(error);
+  };
+  if (found instanceof CliError || found.has_store) await inGroups().catch(collect);
+  if (found instanceof CliError) collect(found);
+  else await inClasses(command, found, operation).catch(collect);
+  const [first] = failures;
+  if (first !== undefined) throw new CliError(failures.map(messageOf).join(" "), first.exitCode, first.hint);
+}
+
+/** A failure is returned instead of thrown, so that the groups are still saved or restored. */
+async function listClasses({ connection }: Context): Promise<ObjectClasses | CliError> {
+  try {
+    return await connection.administer((admin) => admin.listClasses());
+  } catch (error) {
+    if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+    return new CliError(`The replicated classes can't be listed. ${messageOf(error)}`, exitCodeOf(error));
+  }
+}
+
+async function inClasses(command: Command, found: ObjectClasses, operation: Operation): Promise<void> {
+  const context = contextOf(command);
+  const planned = found.classes.filter((one) => one.planned).map((one) => one.class);
+  noteOmissions(found, context);
+  if (planned.length === 0) return;
+  const options = { timeoutMs: command.optsWithGlobals<{ timeout?: number }>().timeout, signal: untilInterrupted() };
+  const failed: string[] = [];
+  let hasChanged = found.has_store;
+  for (const className of planned) {
+    const tally = await inClass({ ...context, className, options }, operation);
+    if (tally.failed > 0) failed.push(className);
+    hasChanged ||= tally.mayHaveChanged;
+  }
+  const after = await listClasses(context);
+  if (after instanceof CliError) throw after;
+  if (command.opts<RestoreFlags>().dryRun !== true) noteLeftBehind(after.classes, context.output);
+  if (failed.length > 0) {
+    const message = `The command has failed for objects of ${failed.join(", ")}.`;
+    throw new CliError(
+      message,
+      hasChanged ? exitCode.ambiguous : exitCode.refused,
+      "Repeat the command, or use `raftctl objects` for each of them.",
+    );
+  }
+}
+
+function noteOmissions(found: ObjectClasses, { output }: Context): void {
+  const { classes, other_bindings: others, maintenance } = found;
+  for (const one of classes.filter(({ planned }) => !planned)) {
+    output.note(`${one.class} is left out, because it is not among the classes of RAFT_BACKUP_PLAN.`, "yellow");
+  }
+  for (const name of others) {
+    const causes = "Its class is plain or unused.";
+    output.note(`${name} is left out, because it has no registered objects. ${causes}`, "yellow");
+  }
+  if (maintenance === "store" && classes.length > 0) {
+    const text = "Replicated objects still take calls, so a move can leave their writes behind.";
+    output.note(`${text} To close them too, set RAFT_MAINTENANCE to "all".`, "yellow");
+  }
+}
+
+/** Runs the operation on the objects of a class, by default on all. A failure does not stop the remaining work. */
+export async function inClass(
+  place: Omit<Visit, "object" | "warn">,
+  operation: Operation,
+  {
+    prefix,
+    chosen,
+  }: { readonly prefix?: string | undefined; readonly chosen?: readonly ListedObject[] | undefined } = {},
+): Promise<{ readonly failed: number; readonly mayHaveChanged: boolean }> {
+  const { connection, output, className, options } = place;
+  let [done, failed, isInDoubt] = [0, 0, false];
+  const fail = (subject: string, error: unknown): void => {
+    options.signal.throwIfAborted();
+    if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+    failed += 1;
+    isInDoubt ||= exitCodeOf(error) === exitCode.ambiguous;
+    output.note(`${subject} has failed. ${messageOf(error)}`, "red");
+  };
+  const visit = async (object: ListedObject): Promise<void> => {
+    const title = titleOf({ ...object, class: className });
+    const warn = (text: string): void => output.note(`${title} ${text}`, "yellow");
+    if (object.state === "moved") warn("is left out, because its data is in its plain class.");
+    // A restore would create a deleted object again, so it must be named.
+    if (object.state === "moved" || (object.state === "deleted" && chosen === undefined)) return;
+    try {
+      if (await operation.run({ ...place, object, warn })) done += 1;
+    } catch (error) {
+      fail(title, error);
+    }
+  };
+  const visitListed = async (): Promise<void> => {
+    for (let after: string | null | undefined; after !== null;) {
+      const asked = { ...options, ...(prefix !== undefined && { prefix }), after, limit: pageObjects };
+      const page = await connection.administer((admin) => admin.listObjects(className, asked));
+      await inLanes(page.objects, visit, className);
+      after = page.next;
+    }
+  };
+  try {
+    await (chosen === undefined ? visitListed() : inLanes(chosen, visit, className));
+  } catch (error) {
+    fail(`The list of ${className}`, error);
+  }
+  output.note(`${className}: ${plural(done, "object")} ${operation.done}`);
+  return { failed, mayHaveChanged: isInDoubt || done > 0 };
+}

@@ -1,0 +1,30 @@
+/** Turns a restore that the server advises into a command that can be pasted into a shell. */
+
+import { shellWord } from "../../../group/base/group-name.ts";
+
+/**
+ * The parameters that become options without a value. A user who pastes the advised command has already chosen it, so
+ * `--exact` gets `--yes`.
+ */
+const options: Readonly<Record<string, string>> = {
+  exact: "--exact --yes",
+  if_absent: "--keep-existing",
+  allow_empty: "--allow-empty",
+  accept_loss: "--accept-loss",
+  revive_tokens: "--revive-tokens",
+  former: "--former",
+  dry_run: "--dry-run",
+};
+
+/**
+ * Returns the request itself if a prefix is not text, because raftctl has no option for such a prefix.
+ *
+ * @param url the server that gave the advice. Without `--url`, the pasted command would go to `RAFT_URL`, which may be another deployment
+ */
+export function restoreCommandOf(request: string, url?: string): string {
+  const [, group = "", query = ""] = /^POST \/v1\/groups\/(.+)\/restore\?(.+)$/.exec(request) ?? [];
+  const parameters = [...new URLSearchParams(query)];
+  if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return request;
+  const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${shellWord(value)}`);
+  return `raftctl ${url === undefined ? "" : `--url ${shellWord(url)} `}--group ${shellWord(group)} restore ${words.join(" ")}`;
+}

@@ -1,0 +1,83 @@
+/** The signed-in user: a token, and the clients that send it. */
+
+import { connect, RaftAdmin, type RaftClient, RaftError, type ReadOptions } from "../../client/index.ts";
+import { allRights, type Rights } from "./rights.ts";
+
+const storedToken = "durable-raft-token";
+
+/**
+ * Returns the URL of the API, which may be mounted below a path. The page is served either at that URL, or from the
+ * folder of its script, one level below.
+ */
+export function storeUrl(): string {
+  const isBesideScript = new URL(".", location.href).href === new URL(".", import.meta.url).href;
+  const { origin, pathname } = isBesideScript ? new URL("..", import.meta.url) : location;
+  return origin + pathname.replace(/\/$/, "");
+}
+
+export interface Entrance {
+  readonly rights: Rights;
+  readonly hasStore: boolean;
+  /** When the token expires, in RFC 3339. */
+  readonly expiresAt: string | null;
+}
+
+export class Session {
+  readonly token: string;
+  readonly group: string;
+  readonly rights: Rights;
+  readonly client: RaftClient;
+  readonly admin: RaftAdmin;
+  /** The options of the reads of keys. */
+  readonly reads: Pick<ReadOptions, "consistency">;
+
+  constructor(token: string, group: string, rights: Rights = allRights, reads: Session["reads"] = {}) {
+    this.reads = reads;
+    this.token = token;
+    this.group = group;
+    this.rights = rights;
+    const signed = token === "" ? {} : { token };
+    this.client = connect({ url: storeUrl(), ...signed, group });
+    this.admin = new RaftAdmin(this.client);
+  }
+
+  /**
+   * Checks the token, and returns its rights. A Worker without a store keeps no tokens, so only an admin can sign in
+   * there.
+   */
+  async enter(): Promise<Entrance> {
+    try {
+      const caller = await this.admin.whoAmI();
+      return { rights: caller, hasStore: true, expiresAt: caller.expires_at };
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
+      return { rights: allRights, hasStore: (await this.admin.listClasses()).has_store, expiresAt: null };
+    }
+  }
+
+  /**
+   * Returns a session for an outage. It may only read, and its reads return what one node has stored, without a leader.
+   */
+  stale(): Session {
+    return new Session(this.token, this.group, { ...this.rights, role: "reader" }, { consistency: "stale" });
+  }
+}
+
+/** The token of this tab, or the one that the user asked to keep. */
+export function readToken(): string {
+  return sessionStorage.getItem(storedToken) ?? localStorage.getItem(storedToken) ?? "";
+}
+
+export function keepToken(token: string, beyondTab: boolean): void {
+  sessionStorage.setItem(storedToken, token);
+  if (beyondTab) localStorage.setItem(storedToken, token);
+}
+
+export function isTokenKept(): boolean {
+  return localStorage.getItem(storedToken) !== null;
+}
+
+export function clearToken(): void {
+  sessionStorage.removeItem(storedToken);
+  localStorage.removeItem(storedToken);
+}

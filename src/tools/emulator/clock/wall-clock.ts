@@ -1,0 +1,40 @@
+/**
+ * Sets the clocks of an isolate ahead, while timers and the platform's alarms keep running in real time.
+ *
+ * Loading this module patches `Date` and `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
+ */
+
+import { intercept } from "../../../node/sandbox/global-patch.ts";
+import { type ClockState, stateGlobal } from "./state.ts";
+
+export const clockState = (Reflect.get(globalThis, stateGlobal) as ClockState | undefined) ?? { aheadMs: 0, nodes: {} };
+
+const [readDate, readPerformance] = [Date.now, performance.now.bind(performance)];
+Date.now = () => readDate() + clockState.aheadMs;
+performance.now = () => readPerformance() + clockState.aheadMs;
+intercept(globalThis, "Date", (real, args) =>
+  args.length === 0 && clockState.aheadMs > 0 ? real(readDate() + clockState.aheadMs) : real(...args),
+);
+
+/**
+ * Converts the times that the platform keeps. After a jump of a month, it would fire an alarm for `Date.now() + 1000` a
+ * month late, and each WebSocket's last ping would seem a month old.
+ */
+export function convertPlatformTimes(ctx: DurableObjectState): void {
+  const { storage } = ctx;
+  const lastPing = ctx.getWebSocketAutoResponseTimestamp.bind(ctx);
+  ctx.getWebSocketAutoResponseTimestamp = (socket) => {
+    const time = lastPing(socket);
+    return time && new Date(time.getTime() + clockState.aheadMs);
+  };
+  const [setAlarm, getAlarm] = [storage.setAlarm.bind(storage), storage.getAlarm.bind(storage)];
+  storage.setAlarm = (time, options) =>
+    setAlarm(
+      clockState.aheadMs > 0 && Number(time) > clockState.aheadMs ? Number(time) - clockState.aheadMs : time,
+      options,
+    );
+  storage.getAlarm = async (options) => {
+    const timeMs = await getAlarm(options);
+    return timeMs === null ? null : timeMs + clockState.aheadMs;
+  };
+}
