@@ -17,7 +17,12 @@ const simulated = [
 ];
 
 /** The folders of unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
-const slow = ["test/*/slow/**", "test/{api,backup,chaos,cli,etcd,fuzz,linearizability,local,model,replicated,sim}/**"];
+const slow = [
+  "test/**/slow/**",
+  "test/{chaos,classes,fuzz,model,sim}/**",
+  "test/store/{backup,etcd,http}/**",
+  "test/tools/{cli,linearizability,local}/**",
+];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */

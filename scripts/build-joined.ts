@@ -12,7 +12,7 @@ const bundled = { ...common, bundle: true, packages: "external" } as const;
 const inspected = { write: false, metafile: true, outdir: "unwritten" } as const;
 
 // All joined modules run, whichever a project imports. That changes nothing, because the wrappers of each cluster load those with effects anyway.
-const entryPoints = ["emulator/live/index.js", "index.js"];
+const entryPoints = ["tools/emulator/live/index.js", "index.js"];
 const paths = Object.keys(buildSync({ ...bundled, ...inspected, entryPoints }).metafile.inputs);
 
 const { outputs } = buildSync({ ...common, ...inspected, entryPoints: paths }).metafile;

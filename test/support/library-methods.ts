@@ -4,7 +4,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const declaration = /const \w+(?:Method|[pP]refix) = "(#[^"]*)"/g;
-const declared = globSync(join(import.meta.dirname, "../../src/replicated/**/*.ts"))
+const declared = globSync(join(import.meta.dirname, "../../src/classes/**/*.ts"))
   .flatMap((file) => Array.from(readFileSync(file, "utf8").matchAll(declaration), ([, name]) => name as string))
   .toSorted();
 

@@ -53,7 +53,7 @@ export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>
     const searches = searchesOf(allMutants, sampledMutants, (mutant, limits) => {
       return findAndConfirm(mutant, mutant.trial, limits);
     });
-    return { searches, known: at("replicated/simulation/mutant-seeds.ts", seeds) };
+    return { searches, known: at("classes/simulation/mutant-seeds.ts", seeds) };
   },
 
   async chaos() {

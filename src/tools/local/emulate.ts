@@ -88,7 +88,9 @@ export function variablesOf(project: Project, { network, regions, token }: Emula
  * classes replace the project's own.
  */
 function entryOf(project: Project, path: string, { network, clock = false }: Emulation): string {
-  const wrappers = JSON.stringify(shippedModule(network ? "emulator/network/worker" : "emulator/live/index"));
+  const wrappers = JSON.stringify(
+    shippedModule(network ? "tools/emulator/network/worker" : "tools/emulator/live/index"),
+  );
   const main = JSON.stringify(resolve(path, project.worker.entry));
   const bound = classesOf(project);
   const { RAFT_NODE: nodeClass } = bound;
@@ -112,7 +114,7 @@ export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} 
  * time it shifts, and before the project's modules, which may keep a reference to `Date.now`.
  */
 function clockPart(): string {
-  return `import { addClockRoutes, classWithClock, nodeWithClock } from ${JSON.stringify(shippedModule("emulator/clock/index"))};
+  return `import { addClockRoutes, classWithClock, nodeWithClock } from ${JSON.stringify(shippedModule("tools/emulator/clock/index"))};
 addClockRoutes();
 const wrap = (Base) => wrapNode(nodeWithClock(Base));
 const wrapOther = classWithClock;`;

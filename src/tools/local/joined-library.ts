@@ -14,7 +14,7 @@ import type { Plugin } from "esbuild";
 export type JoinedModules = readonly (readonly [path: string, names: readonly string[]])[];
 
 /** The files in `dist`. */
-export const joinedFiles = { script: "local/joined.js", modules: "local/joined.json" } as const;
+export const joinedFiles = { script: "tools/local/joined.js", modules: "tools/local/joined.json" } as const;
 
 /** The name under which the joined module exports a name of the module at this position. */
 export function joinedName(position: number, name: string): string {

@@ -16,7 +16,11 @@ let cluster: LocalCluster;
 /** Without a registry there is nothing to test with. */
 let isInstalled = true;
 
-const modules = { client: "client/index", unstorage: "adapters/unstorage", "better-auth": "adapters/better-auth" };
+const modules = {
+  client: "client/index",
+  unstorage: "client/adapters/unstorage",
+  "better-auth": "client/adapters/better-auth",
+};
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "durable-raft-adapters-"));

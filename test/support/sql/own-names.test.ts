@@ -6,7 +6,7 @@ import { readTree } from "../source-tree.ts";
 
 test("each table and index that the source creates is known as the library's", () => {
   const names = readTree()
-    .filter(({ path }) => /^src\/(?:node|replicated)\//.test(path))
+    .filter(({ path }) => /^src\/(?:node|classes)\//.test(path))
     .flatMap(({ text }) => [
       ...text.matchAll(/CREATE (?:TABLE|INDEX|VIEW) (?:IF NOT EXISTS )?((?:raft|replicated)_\w+)/g),
     ])
@@ -21,7 +21,7 @@ test("a class can have names that only begin like them", () => {
 
 test("no table or view can hide a pragma that the source reads", () => {
   const names = readTree()
-    .filter(({ path }) => /^src\/(?:node|replicated|sql)\//.test(path))
+    .filter(({ path }) => /^src\/(?:node|classes|support\/sql)\//.test(path))
     .flatMap(({ text }) => text.match(/\bpragma_\w+/g) ?? []);
   expect(names.length).toBeGreaterThan(20);
   for (const name of new Set(names)) expect(() => refuseHidingNames([{ type: "view", name }])).toThrow(name);

@@ -33,7 +33,7 @@ test("the console's module has neither the laboratory nor its address, which the
 test("no module of the laboratory is part of a Worker's script or of the console", async () => {
   const { metafile } = await build({
     absWorkingDir: projectPath,
-    entryPoints: ["worker.ts", "index.ts", "plain.ts", "plain-with-store.ts", "console/main.tsx"].map(
+    entryPoints: ["worker.ts", "index.ts", "plain.ts", "plain-with-store.ts", "tools/console/main.tsx"].map(
       (path) => `src/${path}`,
     ),
     outdir: "unwritten",
