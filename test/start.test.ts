@@ -13,7 +13,7 @@ const whole = 'export * from "durable-raft"; export * from "durable-raft/client"
 async function bundle(contents: string): Promise<{ script: string; paths: string[] }> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,
-    stdin: { contents, resolveDir: projectPath },
+    stdin: { contents, resolveDir: projectPath, loader: "ts" },
     alias: { "durable-raft": "./src" },
     external: ["cloudflare:*"],
     bundle: true,
@@ -34,14 +34,30 @@ const usesBinding = `
   export { KeyValueNode, Raft } from "durable-raft";
   export default { fetch: async (_, env) => Response.json(await connect(env.RAFT).get("key")) };`;
 
+const guide = readFileSync(join(projectPath, "docs/raft/state-machines.md"), "utf8");
+const counter = /Save this as `src\/worker.ts`:\s*```ts\n(.*?)```/s.exec(guide)?.[1] ?? "";
+
 test.each([
   [
     "only the binding",
-    ["src/store/etcd/", "src/store/backup/", "src/classes/", "src/store/http/openapi/", "node_modules/jose/"],
+    [
+      "src/store/etcd/",
+      "src/store/backup/",
+      "src/classes/",
+      "src/store/http/openapi/",
+      "src/deployment/",
+      "node_modules/jose/",
+    ],
     usesBinding,
+  ],
+  [
+    "the guide's counter",
+    ["src/store/", "src/classes/", "src/client/", "src/deployment/", "node_modules/hono/"],
+    counter,
   ],
 ])("a Worker that uses %s bundles nothing of %j", async (_, unused, worker) => {
   const own = await bundle(worker);
+  expect(own.paths).toContain("src/raft/raft.ts");
   expect(unused.filter((start) => !all.paths.some((path) => path.startsWith(start)))).toEqual([]);
   expect(own.paths.filter((path) => unused.some((start) => path.startsWith(start)))).toEqual([]);
 });
