@@ -20,7 +20,7 @@ export function readSource(root: string): Source {
   const entries = read("package.json").matchAll(/"\.\/dist\/(.+)\.js"/g);
   return {
     exports: new Map(files.map((file) => [file, exportsIn(read(file))])),
-    entryPoints: new Set(Array.from(entries, ([, name]) => `src/${name}.ts`)),
+    entryPoints: new Set(Array.from(entries, ([, name]) => `src/${name}.ts`).filter((path) => files.includes(path))),
   };
 }
 

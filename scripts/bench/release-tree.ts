@@ -6,13 +6,14 @@ import { join } from "node:path";
 import { projectPath } from "../../test/support/source-tree.ts";
 import { followMoves, readSource, type Source } from "./moved-imports.ts";
 
-/** The meter includes two modules of the product: the platform's prices and the rules of its network. */
+/** The meter includes three modules of the product: the platform's prices, its distances and the rules of its network. */
 const harness = [
   "package.json",
   "scripts/bench",
   "test",
   "docs/examples",
   "src/support/platform/prices.ts",
+  "src/support/platform/distances.ts",
   "src/tools/emulator/network/rules.ts",
 ];
 
