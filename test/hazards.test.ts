@@ -27,8 +27,9 @@ const rows = (tree.find(({ path }) => path === "test/README.md")?.text ?? "").sp
 /** The files whose tests, or scenarios, carry each number. */
 const named = new Map<number, Set<string>>();
 for (const { path, text } of tree) {
-  if (!/^(?:test\/.*\.test\.ts|src\/tools\/lab\/stories\/.*\.txt)$/.test(path) || path === "test/hazards.test.ts")
+  if (!/^(?:test\/.*\.test\.ts|src\/tools\/lab\/stories\/.*\.txt)$/.test(path) || path === "test/hazards.test.ts") {
     continue;
+  }
   for (const [, number] of text.matchAll(/hazard-(\d+)/g)) {
     named.set(Number(number), (named.get(Number(number)) ?? new Set()).add(path));
   }

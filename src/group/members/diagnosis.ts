@@ -30,7 +30,7 @@ export interface NodeMeasures {
   readonly objectCallsAtOnce: number | null;
   /** Whether a timer of the node has fired during a chain of other timers. */
   readonly hasTimerFired: boolean;
-  /** The result of `blockEndsLater` (`support/observed.ts`) at the node. */
+  /** The result of `blockEndsLater` (`platform/observed.ts`) at the node. */
   readonly blockEndsLater: boolean;
 }
 

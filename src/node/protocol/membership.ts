@@ -41,7 +41,7 @@ export interface GroupMarks {
   readonly acceptedMs?: number;
   /**
    * The group also keeps records of the restores into it, with one mark for each field of a record
-   * (`kv/restore-records.ts`).
+   * (`model/restore-records.ts`).
    */
   readonly [name: `${string}.${string}`]: unknown;
 }

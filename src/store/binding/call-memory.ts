@@ -2,7 +2,7 @@
  * Accounts for the memory of a call from another Worker.
  *
  * An RPC call to the binding `Raft` or `KvNamespace` takes its memory from the same budget as HTTP requests
- * (`support/memory.ts`). It differs from them in two ways. Its arguments are already in memory when the method begins,
+ * (`memory/memory.ts`). It differs from them in two ways. Its arguments are already in memory when the method begins,
  * so they can't wait for a reservation. And its result can't be streamed: RPC needs all of it as objects at once.
  *
  * So each method runs within `holdingAnswers`, which counts the open call with its arguments. It uses `withMemoryFor`

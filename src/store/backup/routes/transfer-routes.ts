@@ -180,8 +180,9 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     content,
     ...(dryRun && { dry_run: true }),
   };
-  if (missing !== null)
+  if (missing !== null) {
     throw new ApiError(missing.code, (advice) => missing.messageIn(advice), { facts: { if_created: body } });
+  }
   return jsonResponse(200, body, importer.position);
 }
 

@@ -2,7 +2,7 @@
  * Accounts for the memory of one request in the Worker, from its body to the end of its response.
  *
  * All requests and nodes of an isolate share its 128 MB, and a few dozen large uploads or slow downloads could fill
- * that. So they take their memory from one budget (`support/memory.ts`, docs/internals/memory.md), in two forms:
+ * that. So they take their memory from one budget (`memory/memory.ts`, docs/internals/memory.md), in two forms:
  *
  * - A slot counts a request among the open ones. It is granted or refused at once.
  * - A share reserves bytes from the pool of one use, such as `bodies` or `responses`. A request may wait for it.

@@ -38,11 +38,8 @@ async function copyKeys({ request, headers, store }: GroupRequest, moves: boolea
     idempotencyOf(headers),
   );
   const cursor = next === null ? null : `${encodeCursor(next)}.${position.generation}`;
-  return jsonResponse(
-    200,
-    { keys: copied, skipped, expired, cursor, revision, warning: warning && spell(warning, httpAdvice) },
-    position,
-  );
+  const spelled = warning === undefined ? undefined : spell(warning, httpAdvice);
+  return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision, warning: spelled }, position);
 }
 
 /**
