@@ -38,10 +38,7 @@ export interface ObjectStatus {
   })[];
 }
 
-/**
- * What `$admin` offers for a replicated object and for a group of a state machine alike. The public interfaces extend it
- * through `Required`, so that the reference lists these methods as their own.
- */
+/** What `$admin` offers for a replicated object and for a group of a state machine alike. */
 export interface CommonAdmin {
   /** Asks every node, and needs no leader. */
   status(): Promise<ObjectStatus>;

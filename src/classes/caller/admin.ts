@@ -18,7 +18,7 @@ import { registerDeletion } from "../transfer/registration.ts";
 import { type CommonAdmin, commonAdminOf, type UsingTarget } from "../../group/admin.ts";
 
 /** Each method can be called again after it has failed. */
-export interface ObjectAdmin extends Required<CommonAdmin> {
+export interface ObjectAdmin extends CommonAdmin {
   /** Returns all rows, stored values, schedules, pending effects and the alarm as they were at one moment, in up to 32 MB. */
   export(): Promise<Uint8Array>;
   /** The same for an object of any size. Read the stream to its end, or cancel it. It fails if its node is lost. */

@@ -40,7 +40,7 @@ export interface RaftGroup {
 }
 
 /** The operations on a group as a whole. Each can be called again after it has failed. */
-export interface GroupAdmin extends Required<CommonAdmin> {
+export interface GroupAdmin extends CommonAdmin {
   /**
    * Returns all tables as they were at one moment, while the group goes on serving. Read the stream to its end
    * without a pause of 30 seconds, or cancel it. It fails if its node is lost, or if another export begins. A group
