@@ -14,7 +14,7 @@
  */
 
 import { missingName, needsName } from "../calls/ids.ts";
-import { lacksDefinition } from "../compat/missed-definitions.ts";
+import { lacksDefinition } from "../earlier-releases/missed-definitions.ts";
 import { type ClassConstructor, type Code, StorageFailure } from "../base/replicated-class.ts";
 import { attempt, MustAwait, type Steps } from "../base/steps.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";

@@ -9,7 +9,7 @@
 
 import type { Value } from "../../support/sql/insert-rows.ts";
 import type { SqlCursor, SqlRow } from "../../support/sql/sql.ts";
-import { lacksDefinition } from "../compat/missed-definitions.ts";
+import { lacksDefinition } from "../earlier-releases/missed-definitions.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor, skipRows } from "../tables/read-cursor.ts";
 import type { Statement } from "../../support/sql/statement.ts";

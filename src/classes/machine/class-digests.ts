@@ -20,7 +20,7 @@ import type { Sql } from "../../support/sql/sql.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { ClassState } from "./class-state.ts";
 import { isPartTable } from "./part-tables.ts";
-import { earlierValuesTable } from "../compat/earlier-values.ts";
+import { earlierValuesTable } from "../earlier-releases/earlier-values.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 

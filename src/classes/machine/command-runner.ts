@@ -28,7 +28,7 @@ import { keepUnderKey, resultOfKey } from "./keyed-results.ts";
 import type { CommandRecord } from "./log-record.ts";
 import type { TrialResults } from "./trial-results.ts";
 import type { Messages } from "../sockets/messages.ts";
-import { closeRelayedSockets } from "../sockets/compat/relayed-sockets.ts";
+import { closeRelayedSockets } from "../sockets/earlier-releases/relayed-sockets.ts";
 import type { Instance } from "../instance/instances.ts";
 import type { Methods } from "./methods.ts";
 import type { Part } from "../base/parts.ts";

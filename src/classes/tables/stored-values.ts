@@ -10,7 +10,7 @@ import { hasTable } from "../../support/sql/definitions.ts";
 import { compareBytes } from "../../support/bytes/compare.ts";
 import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import { decodeValue, encodeForPut } from "../codec/values.ts";
-import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../compat/earlier-values.ts";
+import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../earlier-releases/earlier-values.ts";
 import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";

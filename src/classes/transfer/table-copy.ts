@@ -12,7 +12,7 @@ import { isVirtual, machineTables, optionOf, parentsFirst } from "../../support/
 import { isOwnName, isPlatformName } from "../../support/sql/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { byPrimaryKey } from "../compat/portable-tables.ts";
+import { byPrimaryKey } from "../earlier-releases/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";

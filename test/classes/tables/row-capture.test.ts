@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
-import { shareRowids } from "../../../src/classes/compat/common-rowids.ts";
+import { shareRowids } from "../../../src/classes/earlier-releases/common-rowids.ts";
 import { readWatchedSchema } from "../../../src/classes/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/classes/transfer/table-export.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";

@@ -1,7 +1,7 @@
 /** Tests how the values that a constructor has put under 75fb1e0 reach all nodes. */
 
 import { expect, test } from "vitest";
-import { keepEarlierValues } from "../../../src/classes/compat/earlier-values.ts";
+import { keepEarlierValues } from "../../../src/classes/earlier-releases/earlier-values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { bySnapshot } from "../copies.ts";
 
