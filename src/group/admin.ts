@@ -1,9 +1,9 @@
 /** The operations on a group as a whole that need no knowledge of its state machine. */
 
 import { ApiError } from "./base/errors.ts";
-import { placeGroup, refuseMoves } from "./members/placement.ts";
-import { createUnlisted, eraseUnlisted } from "./members/unlisted.ts";
-import { type MemberReport, reportGroup } from "./members/node-status.ts";
+import { placeGroup, refuseMoves } from "./administration/placement.ts";
+import { createUnlisted, eraseUnlisted } from "./administration/unlisted.ts";
+import { type MemberReport, reportGroup } from "./administration/node-status.ts";
 import { recoverGroup } from "./recovery/recovery.ts";
 import type { Target } from "./base/target.ts";
 import { checkedMembers, pathIn } from "../support/settings/env.ts";

@@ -2,7 +2,7 @@
 
 import { ClusterClient } from "../../src/group/client/cluster-client.ts";
 import { CallBundler, type WaitingCall } from "../../src/group/routing/transport/call-bundler.ts";
-import { reportGroup } from "../../src/group/members/node-status.ts";
+import { reportGroup } from "../../src/group/administration/node-status.ts";
 import { WaitQueue } from "../../src/store/service/coordination/wait-queue.ts";
 import { unreachable } from "../../src/group/routing/transport/node-call.ts";
 import { SentWrites } from "../../src/group/client/sent-writes.ts";

@@ -6,7 +6,7 @@
  */
 
 import { ApiError } from "../../group/base/errors.ts";
-import { eraseUnlisted } from "../../group/members/unlisted.ts";
+import { eraseUnlisted } from "../../group/administration/unlisted.ts";
 import { exportObject } from "../transfer/whole-export.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";

@@ -10,7 +10,7 @@
 
 import { type Target, within } from "../../group/base/target.ts";
 import { ApiError, hasCode, inDoubt, returning, withPeriod } from "../../group/base/errors.ts";
-import { createUnlisted, eraseUnlisted } from "../../group/members/unlisted.ts";
+import { createUnlisted, eraseUnlisted } from "../../group/administration/unlisted.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { leaveName } from "../calls/id-index.ts";
 import { type Identity, needsName } from "../calls/ids.ts";

@@ -9,7 +9,7 @@ import { formatDuration } from "../../support/format.ts";
 import { readBackupPlan } from "../../group/backups/backup-plan.ts";
 import { isPlanned } from "../../store/service/planned-groups.ts";
 import { ApiError } from "../../group/base/errors.ts";
-import type { GroupReport } from "../../group/members/node-status.ts";
+import type { GroupReport } from "../../group/administration/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
 
 export interface BackupState {

@@ -4,7 +4,7 @@ import { encodeQuery } from "../../store/model/query-codec.ts";
 import { type Target, within } from "../../group/base/target.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
-import type { GroupReport } from "../../group/members/node-status.ts";
+import type { GroupReport } from "../../group/administration/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
 
 /** Long enough for the first election of a group, which its refusal needs. */

@@ -2,7 +2,7 @@
 
 import type { Divergence, MemberRole, NodeStatus } from "../../node/protocol/calls.ts";
 import { awaitsImport } from "../../node/protocol/membership.ts";
-import type { GroupReport, MemberReport } from "../../group/members/node-status.ts";
+import type { GroupReport, MemberReport } from "../../group/administration/node-status.ts";
 
 /**
  * One node in the response. Only the fields that `findings.ts` needs to rate a group's health are typed. The fields

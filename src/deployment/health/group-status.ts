@@ -8,7 +8,7 @@ import { emptyStartFindings } from "./empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "./findings.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
-import { type GroupReport, maxStatusMs, reportGroup } from "../../group/members/node-status.ts";
+import { type GroupReport, maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
 import { boundClasses } from "../lookup/classes.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { isBoundName } from "../../group/base/group-name.ts";

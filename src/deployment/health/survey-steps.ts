@@ -4,7 +4,7 @@ import { Deadline, pause } from "../../support/time/time.ts";
 import type { Target } from "../../group/base/target.ts";
 import { ignoring } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
-import { type GroupReport, reportGroup } from "../../group/members/node-status.ts";
+import { type GroupReport, reportGroup } from "../../group/administration/node-status.ts";
 import type { BackupState } from "./backup-age.ts";
 import type { Cost } from "./cost.ts";
 import type { Health } from "./findings.ts";

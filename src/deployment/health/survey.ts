@@ -21,7 +21,7 @@ import { Deadline } from "../../support/time/time.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { directoryKey } from "../../store/service/known-groups.ts";
-import { type GroupReport, maxStatusMs } from "../../group/members/node-status.ts";
+import { type GroupReport, maxStatusMs } from "../../group/administration/node-status.ts";
 import { StoreClient } from "../../store/service/store.ts";
 import { defaultGroup, type Target } from "../../group/base/target.ts";
 import { deploymentTarget, systemTarget } from "../../store/service/store-target.ts";

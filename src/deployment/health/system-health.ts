@@ -5,7 +5,7 @@ import type { ClusterClient } from "../../group/client/cluster-client.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { withReportMemory } from "../../group/client/all-members.ts";
 import { statusIn } from "../../group/routing/transport/node-call.ts";
-import { askUntil, hasWorkingMajority, maxStatusMs } from "../../group/members/node-status.ts";
+import { askUntil, hasWorkingMajority, maxStatusMs } from "../../group/administration/node-status.ts";
 import { StoreClient } from "../../store/service/store.ts";
 import { type Target, within } from "../../group/base/target.ts";
 

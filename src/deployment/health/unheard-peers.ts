@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../node/protocol/calls.ts";
 import { pause } from "../../support/time/time.ts";
 import type { Target } from "../../group/base/target.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
-import { type GroupReport, idsOf, isMajority, reportGroup } from "../../group/members/node-status.ts";
+import { type GroupReport, idsOf, isMajority, reportGroup } from "../../group/administration/node-status.ts";
 
 /**
  * The pauses before the leader is asked again about its silent peers. Most peers respond within the first pause. Both

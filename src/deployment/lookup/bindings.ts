@@ -11,7 +11,7 @@ import { type GroupKind, objectName } from "../../node/protocol/calls.ts";
 import { monitorObject } from "../../node/protocol/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
-import { maxStatusMs } from "../../group/members/node-status.ts";
+import { maxStatusMs } from "../../group/administration/node-status.ts";
 import { boundClasses, classBindings, hasObjects } from "./classes.ts";
 
 export interface ReplicatedBinding {

@@ -12,7 +12,7 @@ import { plansClass } from "../../group/backups/backup-plan.ts";
 import { callBucket } from "../../group/backups/bucket.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { missingForObjects } from "../health/class-findings.ts";
-import { maxStatusMs } from "../../group/members/node-status.ts";
+import { maxStatusMs } from "../../group/administration/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
 import { earlierObjects } from "../health/predecessors.ts";
 import type { Registry } from "../../group/backups/registry.ts";

@@ -2,7 +2,7 @@
 
 import { type Target, within } from "../../group/base/target.ts";
 import { ApiError, groupDeleted } from "../../group/base/errors.ts";
-import { idsOf, isMajority } from "../../group/members/node-status.ts";
+import { idsOf, isMajority } from "../../group/administration/node-status.ts";
 import { readExport, storeExport } from "../../group/state-machines/export.ts";
 import { type InspectedGroup, inspectGroup, silenceMs } from "../../group/state-machines/inspection.ts";
 import { restoreGroup } from "../../group/state-machines/restore.ts";

@@ -3,7 +3,7 @@
 import { readFields, readId } from "../../store/http/members-request.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { ApiError } from "../../group/base/errors.ts";
-import { reportGroup } from "../../group/members/node-status.ts";
+import { reportGroup } from "../../group/administration/node-status.ts";
 import { recoverGroup } from "../../group/recovery/recovery.ts";
 import { skipEntry } from "../../group/recovery/skip-entry.ts";
 import { recordRecovery, refuseDeletedNode } from "../../store/service/system/groups/deletion.ts";

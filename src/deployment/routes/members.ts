@@ -7,7 +7,7 @@ import type { ChangeRequest, RequestedChange, TransferAnswer } from "../../node/
 import { notUnderstood } from "../../group/base/errors.ts";
 import { idRule, readChanges, readFields, readId } from "../../store/http/members-request.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { readNewestStatus } from "../../group/members/node-status.ts";
+import { readNewestStatus } from "../../group/administration/node-status.ts";
 import { refuseParameter } from "../../store/http/parameters.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { type AnyGroupRequest, anyGroupResource } from "../lookup/any-group.ts";

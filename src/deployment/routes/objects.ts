@@ -20,7 +20,7 @@ import { ApiError, ignoring, returning } from "../../group/base/errors.ts";
 import { halfRestored, healthOf } from "../health/findings.ts";
 import { groupStateOf } from "../health/group-state.ts";
 import { findUnheardPeers } from "../health/unheard-peers.ts";
-import { maxStatusMs, reportGroup } from "../../group/members/node-status.ts";
+import { maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
 import { boundClasses, type ObjectClass } from "../lookup/classes.ts";
 import { leftBehind } from "../health/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.ts";

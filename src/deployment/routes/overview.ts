@@ -13,7 +13,7 @@ import { askMonitor } from "../../group/base/monitor.ts";
 import { type Survey, surveyGroups, type SurveyOptions } from "../health/survey.ts";
 import type { SurveyedGroup } from "../health/survey-steps.ts";
 import { listRegistered } from "../health/registered-groups.ts";
-import { maxStatusMs } from "../../group/members/node-status.ts";
+import { maxStatusMs } from "../../group/administration/node-status.ts";
 import type { Target } from "../../group/base/target.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import type { RequestCount, Troubles } from "../../node/protocol/monitor.ts";

@@ -20,7 +20,7 @@ import type { ClusterClient } from "../../group/client/cluster-client.ts";
 import { runsStore } from "../lookup/bindings.ts";
 import { surveyRegistries } from "../health/registered-groups.ts";
 import { hasMajority, requireSystemGroup } from "../health/system-health.ts";
-import { isWorking, reportGroup } from "../../group/members/node-status.ts";
+import { isWorking, reportGroup } from "../../group/administration/node-status.ts";
 import { systemTarget } from "../../store/service/store-target.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import { anyGroupRequest, anyGroupResource, type NamedGroup } from "../lookup/any-group.ts";

@@ -9,7 +9,7 @@
 import { within } from "../../group/base/target.ts";
 import { ApiError, groupDeleted, returning, withPeriod } from "../../group/base/errors.ts";
 import { noAnswer } from "../../group/client/all-members.ts";
-import { askUntil, type GroupReport, idsOf, maxStatusMs, reportGroup } from "../../group/members/node-status.ts";
+import { askUntil, type GroupReport, idsOf, maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
 import type { CallResult } from "../../group/routing/transport/node-call.ts";
 import type { NodeStatus } from "../../node/protocol/calls.ts";
 import {

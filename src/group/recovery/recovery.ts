@@ -19,8 +19,8 @@ import {
 import { awaitUpTo, Backoff } from "../../support/time/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";
-import { readRecord } from "../members/recorded-nodes.ts";
-import { askStatus, hasWorkingMajority, maxStatusMs, reportGroup } from "../members/node-status.ts";
+import { readRecord } from "../administration/recorded-nodes.ts";
+import { askStatus, hasWorkingMajority, maxStatusMs, reportGroup } from "../administration/node-status.ts";
 import { walkMembers } from "../routing/health/member-walk.ts";
 import { regionalRecords } from "../routing/node-client.ts";
 import { noAnswer } from "../client/all-members.ts";

@@ -18,7 +18,7 @@ import { parseJson } from "../../support/json/json.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";
 import { noAnswer } from "../client/all-members.ts";
-import { idsOf, isMajority, reportGroup } from "../members/node-status.ts";
+import { idsOf, isMajority, reportGroup } from "../administration/node-status.ts";
 import { type Target, within } from "../base/target.ts";
 import type { ErrorMessage } from "../base/advice.ts";
 

@@ -7,7 +7,7 @@
 
 import type { Target } from "../base/target.ts";
 import { ApiError, returning } from "../base/errors.ts";
-import { askStatus } from "../members/node-status.ts";
+import { askStatus } from "../administration/node-status.ts";
 import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
 import { type ChoiceRequest, disputePath } from "../../node/protocol/disputes.ts";
 import { clientOf } from "../client/binding-clients.ts";

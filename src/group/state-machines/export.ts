@@ -20,7 +20,7 @@ import { type ExportSource, openSource } from "../backups/export-source.ts";
 import { decodePage, definitionsIn } from "../../support/sql/page-codec.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import { callOnce, explaining, persist, reminding } from "./transfer-calls.ts";
-import { readRecord } from "../members/recorded-nodes.ts";
+import { readRecord } from "../administration/recorded-nodes.ts";
 
 const failed = explaining("The export has failed.");
 

@@ -7,7 +7,7 @@ import { parseJson } from "../../support/json/json.ts";
 import { type Inspection, type RescueRequest, transferPath } from "../../node/protocol/machine-exports.ts";
 import { type DeletedRefusal, memberRecord } from "../../node/protocol/membership.ts";
 import { clientOf } from "../client/binding-clients.ts";
-import { readRecord } from "../members/recorded-nodes.ts";
+import { readRecord } from "../administration/recorded-nodes.ts";
 
 export interface InspectedNode extends Inspection {
   readonly id: string;

@@ -7,9 +7,9 @@
 
 import { type Target, within } from "../base/target.ts";
 import { ApiError } from "../base/errors.ts";
-import { idsOf, isMajority, tellNodes } from "../members/node-status.ts";
-import { placeGroup } from "../members/placement.ts";
-import { createUnlisted } from "../members/unlisted.ts";
+import { idsOf, isMajority, tellNodes } from "../administration/node-status.ts";
+import { placeGroup } from "../administration/placement.ts";
+import { createUnlisted } from "../administration/unlisted.ts";
 import { internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { encodeImport, transferPath, type TrialAnswer, trialPrefix } from "../../node/protocol/machine-exports.ts";

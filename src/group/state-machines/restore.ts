@@ -10,12 +10,12 @@
 import type { Target } from "../base/target.ts";
 import { ApiError, returning } from "../base/errors.ts";
 import { statusIn } from "../routing/transport/node-call.ts";
-import { placeGroup } from "../members/placement.ts";
+import { placeGroup } from "../administration/placement.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../node/protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { encodeImport, type ImportRequest, transferPath } from "../../node/protocol/machine-exports.ts";
 import { recoveryConfirmation } from "../../node/protocol/membership.ts";
-import { createUnlisted } from "../members/unlisted.ts";
+import { createUnlisted } from "../administration/unlisted.ts";
 import { clientOf } from "../client/binding-clients.ts";
 import type { ExportSource } from "../backups/export-source.ts";
 import { asidePrefix } from "../../support/sql/own-names.ts";

@@ -1,7 +1,7 @@
 /** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
 
 import { askMonitor } from "../../../group/base/monitor.ts";
-import { maxStatusMs } from "../../../group/members/node-status.ts";
+import { maxStatusMs } from "../../../group/administration/node-status.ts";
 import type { Env } from "../../../support/settings/env.ts";
 
 export interface BackupNote {

@@ -12,7 +12,7 @@ import { ignoringLock } from "../../../support/platform/bucket-calls.ts";
 import { ApiError, groupDeleted, hasCode, ignoring } from "../../../group/base/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../service/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "./outcomes.ts";
-import { readNewestStatus } from "../../../group/members/node-status.ts";
+import { readNewestStatus } from "../../../group/administration/node-status.ts";
 import { type Ask, foundIn } from "../../service/answers.ts";
 import type { Target } from "../../../group/base/target.ts";
 import { deploymentTarget, storeTarget } from "../../service/store-target.ts";

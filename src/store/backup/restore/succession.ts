@@ -15,7 +15,7 @@
  */
 
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
-import { placeGroup } from "../../../group/members/placement.ts";
+import { placeGroup } from "../../../group/administration/placement.ts";
 import { SentWrites } from "../../../group/client/sent-writes.ts";
 import type { Found } from "../../service/answers.ts";
 import { outcomeOf } from "../../service/store.ts";

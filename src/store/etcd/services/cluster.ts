@@ -6,7 +6,7 @@ import { isIdentifier } from "../../../support/settings/env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../../node/protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../../node/protocol/membership.ts";
 import { notUnderstood } from "../../../group/base/errors.ts";
-import { readNewestStatus } from "../../../group/members/node-status.ts";
+import { readNewestStatus } from "../../../group/administration/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,

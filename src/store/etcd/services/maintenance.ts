@@ -9,7 +9,7 @@ import { type Found, foundIn } from "../../service/answers.ts";
 import { internalPath } from "../../../node/protocol/calls.ts";
 import { encodeQuery } from "../../model/query-codec.ts";
 import type { NodeQuery } from "../../../group/client/cluster-client.ts";
-import { reportGroup } from "../../../group/members/node-status.ts";
+import { reportGroup } from "../../../group/administration/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import {
   type alarmRequest,

@@ -3,9 +3,9 @@
 import { callerOf } from "../../../group/routing/transport/caller.ts";
 import { authorized, requireRole } from "../../service/access/access.ts";
 import { permitWhole } from "../../service/access/guard.ts";
-import { largeCallBytes, NodeDiagnosis } from "../../../group/members/diagnosis.ts";
+import { largeCallBytes, NodeDiagnosis } from "../../../group/administration/diagnosis.ts";
 import { ApiError } from "../../../group/base/errors.ts";
-import { readNewestStatus } from "../../../group/members/node-status.ts";
+import { readNewestStatus } from "../../../group/administration/node-status.ts";
 import { tellsCallersApart } from "../../../support/platform/observed.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";

@@ -26,7 +26,7 @@ import { type Access, authorized, hasGroup, requireRole, requireWholeDeployment 
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { ApiError, groupDeleted, returning } from "../../../group/base/errors.ts";
 import { createGroup, outwaitFormerAccess } from "../../service/system/groups/creation.ts";
-import { placeGroup, refuseMoves } from "../../../group/members/placement.ts";
+import { placeGroup, refuseMoves } from "../../../group/administration/placement.ts";
 import { closeDeletion, deleteGroup } from "../../service/system/groups/deletion.ts";
 import { GroupDirectory } from "../../service/system/groups/directory.ts";
 import { refuseOtherCount } from "../../service/known-groups.ts";
@@ -34,7 +34,7 @@ import { hasWrites } from "../../service/system/groups/reconciliation.ts";
 import { permitWhole } from "../../service/access/guard.ts";
 import { authorOf, logAccess } from "../../../group/base/log.ts";
 import { withReportMemory, maxReportMs } from "../../../group/client/all-members.ts";
-import { readMemberStatus, reportGroup } from "../../../group/members/node-status.ts";
+import { readMemberStatus, reportGroup } from "../../../group/administration/node-status.ts";
 import { countdown, defaultGroup, groupTarget, type Target } from "../../../group/base/target.ts";
 import { systemTarget } from "../../service/store-target.ts";
 import type { TokenDirectory } from "../../service/system/tokens/token-directory.ts";

@@ -14,7 +14,7 @@ import { keysWithPrefix, listQuery, rangeOperation } from "../../model/operation
 import { fullAt, shortAt } from "../../../node/protocol/calls.ts";
 import { foundIn } from "../answers.ts";
 import { ApiError } from "../../../group/base/errors.ts";
-import { reportGroup } from "../../../group/members/node-status.ts";
+import { reportGroup } from "../../../group/administration/node-status.ts";
 import type { StoreClient } from "../store.ts";
 import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } from "./plan.ts";
 

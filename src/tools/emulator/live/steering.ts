@@ -7,7 +7,7 @@
 
 import type { Target } from "../../../group/base/target.ts";
 import { ClusterClient } from "../../../group/client/cluster-client.ts";
-import { askStatus } from "../../../group/members/node-status.ts";
+import { askStatus } from "../../../group/administration/node-status.ts";
 import { nodesOf } from "../../../support/settings/env.ts";
 import type { Node } from "../../../node/node.ts";
 import { type NodeStatus, objectName } from "../../../node/protocol/calls.ts";

@@ -16,7 +16,7 @@ import { pause } from "../../../../support/time/time.ts";
 import { maxRecordAgeMs } from "../record-cache.ts";
 import type { ClusterClient } from "../../../../group/client/cluster-client.ts";
 import { ApiError, groupDeleted } from "../../../../group/base/errors.ts";
-import { idsOf } from "../../../../group/members/node-status.ts";
+import { idsOf } from "../../../../group/administration/node-status.ts";
 import { readTimeMs } from "../../past-lifetimes.ts";
 import { StoreClient } from "../../store.ts";
 import { countdown, type Target, within } from "../../../../group/base/target.ts";
@@ -25,7 +25,7 @@ import { usersKey } from "../users/record.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 import { readLife } from "./reconciliation.ts";
-import { callFounders, foundGroup, placeGroup } from "../../../../group/members/placement.ts";
+import { callFounders, foundGroup, placeGroup } from "../../../../group/administration/placement.ts";
 
 /**
  * Creates a group unless it exists. A repeated call continues after the last completed step.

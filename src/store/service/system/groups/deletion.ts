@@ -19,7 +19,7 @@ import { parseJson } from "../../../../support/json/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../../node/protocol/membership.ts";
 import { ClusterClient } from "../../../../group/client/cluster-client.ts";
 import { ApiError, ignoring } from "../../../../group/base/errors.ts";
-import { askStatus, idsOf } from "../../../../group/members/node-status.ts";
+import { askStatus, idsOf } from "../../../../group/administration/node-status.ts";
 import { nameOfWrite } from "../../idempotency.ts";
 import { defaultGroup, type Target, within } from "../../../../group/base/target.ts";
 import { systemTarget } from "../../store-target.ts";
@@ -29,7 +29,7 @@ import {
   findNodes,
   type FoundNodes,
   readRecord,
-} from "../../../../group/members/recorded-nodes.ts";
+} from "../../../../group/administration/recorded-nodes.ts";
 
 /**
  * Identifies the group that a request means. Suppose that the response to a deletion is lost, another client creates

@@ -19,7 +19,7 @@ import type { Founding } from "../../../../node/protocol/membership.ts";
 import { requireRole } from "../../access/access.ts";
 import type { ClusterClient } from "../../../../group/client/cluster-client.ts";
 import { ignoring } from "../../../../group/base/errors.ts";
-import { readNewestStatus } from "../../../../group/members/node-status.ts";
+import { readNewestStatus } from "../../../../group/administration/node-status.ts";
 import { exactlyOnce, type ReadOptions, StoreClient } from "../../store.ts";
 import { defaultGroup, type Target } from "../../../../group/base/target.ts";
 import { systemTargetFor } from "../../store-target.ts";

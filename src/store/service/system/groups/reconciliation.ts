@@ -10,7 +10,7 @@
 import { epochOf } from "../../../../node/protocol/membership.ts";
 import type { ClusterClient } from "../../../../group/client/cluster-client.ts";
 import { ApiError, ignoring, returning } from "../../../../group/base/errors.ts";
-import { reportGroup } from "../../../../group/members/node-status.ts";
+import { reportGroup } from "../../../../group/administration/node-status.ts";
 import { StoreClient } from "../../store.ts";
 import { type Target, within } from "../../../../group/base/target.ts";
 import { finishDeletion } from "./deletion.ts";

@@ -13,7 +13,7 @@ import { hasGroup, openingAgeMs } from "../../access/access.ts";
 import type { ClusterClient } from "../../../../group/client/cluster-client.ts";
 import { ignoring } from "../../../../group/base/errors.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
-import { tellNodes } from "../../../../group/members/node-status.ts";
+import { tellNodes } from "../../../../group/administration/node-status.ts";
 import type { Target } from "../../../../group/base/target.ts";
 
 /** How long to wait for a connection that was authorized just before the change, and is still on its way to a node. */
