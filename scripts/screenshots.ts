@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
-import { labPath } from "../src/deployment/routes/console.ts";
+import { labPath } from "../src/deployment/admin-routes/console.ts";
 import { launchBrowser } from "./lib/browser.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";

@@ -1,6 +1,6 @@
 /** `npm start`: runs a local cluster until Ctrl-C. */
 
-import { labPath } from "../src/deployment/routes/console.ts";
+import { labPath } from "../src/deployment/admin-routes/console.ts";
 import { emulate } from "../src/tools/local/emulate.ts";
 import { type Project, readSecret } from "../src/tools/local/project.ts";
 import { serve } from "../src/tools/local/serve.ts";

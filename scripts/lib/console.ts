@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { consolePolicy, labPath, labPolicy } from "../../src/deployment/routes/console.ts";
+import { consolePolicy, labPath, labPolicy } from "../../src/deployment/admin-routes/console.ts";
 import { projectPath } from "./deployment.ts";
 import { bundleLab } from "./lab.ts";
 import { noticesOf } from "./notices.ts";

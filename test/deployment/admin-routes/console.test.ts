@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { consolePolicy, labPath } from "../../../src/deployment/routes/console.ts";
+import { consolePolicy, labPath } from "../../../src/deployment/admin-routes/console.ts";
 import { TestWorker } from "../../group/test-worker.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
