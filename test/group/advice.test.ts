@@ -1,7 +1,7 @@
 /** An error states its cause, and each door adds its own advice. */
 
 import { expect, test } from "vitest";
-import { httpAdvice } from "../../src/store/http/advice.ts";
+import { errorJson, httpAdvice } from "../../src/store/http/advice.ts";
 import { bindingAdvice } from "../../src/store/binding/failure.ts";
 import { advising, ApiError } from "../../src/group/base/errors.ts";
 import { lastError } from "../../src/group/routing/refusals.ts";
@@ -9,6 +9,11 @@ import { leaderError } from "../../src/group/routing/retry-loop.ts";
 import { statusOf } from "../../src/store/etcd/status.ts";
 import { internalPath, type RefusalCode } from "../../src/node/protocol/calls.ts";
 import { readTree } from "../support/source-tree.ts";
+import { term } from "../../src/store/model/terms.ts";
+import { withRemedy } from "../../src/group/base/advice.ts";
+import { errorOf, messageOf, RaftError } from "../../src/client/base/errors.ts";
+import type { JsonObject } from "../../src/client/base/json.ts";
+import { withOwnWords } from "../../src/tools/cli/own-words.ts";
 
 const doubt = "Too late. It may still take effect.";
 const late = (path: Parameters<typeof leaderError>[0]["path"], repeatable = false): ApiError =>
@@ -56,11 +61,73 @@ test("a refusal that force does not override stays as the node has worded it", (
   expect(refused("node_in_use", "n4 may still be needed").messageIn(httpAdvice)).toBe("n4 may still be needed.");
 });
 
-test("no Worker or node edits a message with a regular expression", () => {
-  // These programs run elsewhere, and get only the text of an error.
-  const isRemote = /^src\/(?:\w+\/)?(?:cli|console|local|lab)\/|^src\/client\//;
+/** The error that a client makes of this one. */
+const received = (error: ApiError): RaftError => errorOf(JSON.parse(JSON.stringify(errorJson(error))) as JsonObject);
+
+test.each([
+  ["flag", "accept_loss", "accept_loss=true", "--accept-loss"],
+  ["format", "etcd", "format=etcd", "--format etcd"],
+  ["lease_ttl", "1h", "lease_ttl=1h", "--lease-ttl 1h"],
+  ["state", "", "revision= or time=", "--revision or --time"],
+  ["epoch", "2", "its epoch, 2", "--epoch 2"],
+  ["other_key", "", "use another Idempotency-Key", "leave out --continue"],
+  ["put_group", "shop", "PUT /v1/groups/shop", "`raftctl group put shop`"],
+  ["first_use", "", "A group is created on first use, or with PUT.", "`raftctl group put` creates one."],
+  ["get_cluster", "", "GET /cluster", "`raftctl status`"],
+  [
+    "restore",
+    "a?into=b&former=true",
+    "POST /v1/groups/a/restore?into=b&former=true",
+    "raftctl --group a restore --into b --former",
+  ],
+] as const)(
+  "raftctl has its own words for the term %s, but not for a key that looks like it",
+  (name, subject, text, own) => {
+    const key = `\uE000😀 ${text}`;
+    const error = received(
+      new ApiError("not_found", (door) => `"${key}": ${term(door, name, subject)} or ${door.force}`),
+    );
+    expect(error.message).toBe(`not_found: "${key}": ${text} or force=true`);
+    expect(error.facts).toStrictEqual({});
+    expect(withOwnWords(error).message).toBe(`not_found: "${key}": ${own} or --force`);
+  },
+);
+
+test("raftctl leaves out advice that its user can't follow, also inside a message of the client", () => {
+  const cause = received(new ApiError("forbidden", withRemedy("forbidden", "You may not write.")));
+  const error = new RaftError(cause.code, `Stopped. ${messageOf(cause)} Keys done so far: 2.`, { cause });
+  expect(withOwnWords(error).message).toBe("forbidden: Stopped. You may not write. Keys done so far: 2.");
+});
+
+test("raftctl shows a message as it is if it has no terms, or only those of a later release", () => {
+  const sent = { code: "not_confirmed", message: "Use force=true." };
+  for (const more of [{}, { terms: [{ name: "later", subject: "", text: "force=true", at: 4 }] }]) {
+    expect(withOwnWords(errorOf({ ...sent, ...more })).message).toBe("not_confirmed: Use force=true.");
+  }
+});
+
+test("the client renames only the fields in a message, also over a binding", () => {
+  const error = new ApiError(
+    "invalid_body",
+    (door) => `${term(door, "field", "then[0].put.ttl")} is wrong for my_ttl.`,
+  );
+  for (const advice of [httpAdvice, bindingAdvice]) {
+    expect(errorOf({ ...errorJson(error, advice) }).message).toBe(
+      "invalid_body: success[0].put.ttlMs is wrong for my_ttl.",
+    );
+  }
+});
+
+test("nothing edits a message with a regular expression", () => {
   const edit = /\bmessage(?:Of\(\w+\))?\s*\.replace(?:All)?\(/;
-  const sources = readTree().filter(({ path }) => /^src\/.*\.ts$/.test(path) && !isRemote.test(path));
+  const sources = readTree().filter(({ path }) => /^src\/.*\.tsx?$/.test(path));
   expect(sources.length).toBeGreaterThan(100);
-  expect(sources.filter(({ text }) => edit.test(text)).map(({ path }) => path)).toEqual([]);
+  expect(sources.filter(({ text }) => edit.test(text)).map(({ path }) => path)).toEqual([
+    // Hides a secret in a message of Commander.
+    "src/tools/cli/exit.ts",
+    // Percent-encodes a header.
+    "src/tools/cli/grpc/proxy.ts",
+    // Splits a message of Commander.
+    "src/tools/cli/main.ts",
+  ]);
 });

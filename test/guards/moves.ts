@@ -98,7 +98,13 @@ export const guards: Readonly<Record<string, Guard>> = {
     "fails before",
   ],
   "advice leaves out the prefix": [repetition, "only: escaped(only),", "", unfinished, "a neighbour's write"],
-  "advice has the options of another restore": [repetition, "textOf(begun,", "textOf(request,", unfinished, "named"],
+  "advice has the options of another restore": [
+    repetition,
+    "textOf(door, begun,",
+    "textOf(door, request,",
+    unfinished,
+    "named",
+  ],
   "refused restore decides later": [
     "store/backup/restore/progress",
     "?.mayHaveEffect !== false",

@@ -100,28 +100,60 @@ export function withEarlier(error: RaftError, earlier: unknown): RaftError {
   return new RaftError(code, message, { ambiguous, cause, facts: { ...facts, earlier } });
 }
 
-/**
- * Reads the JSON `{"code": …, "message": …, "ambiguous": …}` with further facts.
- *
- * @param rename translates the field names in a message. `String` keeps those of the API
- */
-export function errorOf(
-  { code, message, ambiguous, ...facts }: Readonly<Record<string, unknown>>,
-  rename = inCallerNames,
-): RaftError {
-  const namesField = code === "invalid_body" || (code === "too_large" && /\.(?:value|to) must/.test(String(message)));
-  const text = namesField ? rename(String(message)) : String(message);
-  return new RaftError(String(code), text, { ambiguous: ambiguous === true, facts });
+/** A piece of a message that is in the language of the HTTP API, such as the path of a field. */
+interface Term {
+  readonly name: string;
+  readonly text: string;
+  readonly at: number;
+}
+
+/** A message of the server, and the terms that the server lists with it. */
+interface Statement<Listed = Term> {
+  readonly message: string;
+  readonly terms?: readonly Listed[] | undefined;
+}
+
+/** The statement of each error of the server. The key is the error's `facts`, which a copy of the error shares. */
+export const statements = new WeakMap<object, Statement>();
+
+/** Puts other words in the place of the terms. An empty text leaves a term out. */
+export function reworded<Listed extends Term>(
+  { message, terms = [] }: Statement<Listed>,
+  wordsOf: (term: Listed) => string,
+): Statement<Listed> {
+  let [said, end] = ["", 0];
+  const moved = terms.map((term) => {
+    const text = wordsOf(term);
+    const before = said + message.slice(end, term.at);
+    [said, end] = [text === "" ? before.trimEnd() : before + text, term.at + term.text.length];
+    return { ...term, text, at: said.length - text.length };
+  });
+  return { message: said + message.slice(end), terms: moved };
 }
 
 /**
- * Replaces the HTTP API's field names in a message with the client's. For example, `then[0].put.content_type` becomes
- * `success[0].put.contentType`.
+ * Reads the JSON `{"code": …, "message": …, "ambiguous": …}` with further facts.
+ *
+ * @param rename translates the names of fields. `String` keeps those of the API
  */
-function inCallerNames(message: string): string {
-  return message
+export function errorOf(
+  { code, message, ambiguous, terms, ...facts }: Readonly<Record<string, unknown>>,
+  rename = inCallerNames,
+): RaftError {
+  const sent = { message: String(message), terms: terms as Term[] | undefined };
+  const statement = reworded(sent, ({ name, text }) => (name === "field" ? rename(text) : text));
+  statements.set(facts, statement);
+  return new RaftError(String(code), statement.message, { ambiguous: ambiguous === true, facts });
+}
+
+/**
+ * Returns the client's names for a path or a list of fields of the HTTP API. For example, `then[0].put.content_type`
+ * becomes `success[0].put.contentType`.
+ */
+function inCallerNames(fields: string): string {
+  return fields
     .replaceAll(/\bthen(?=\[|,)/g, "success")
-    .replaceAll(/\belse(?=\[|,|\.$)/g, "failure")
+    .replaceAll(/\belse(?=\[)|(?<=, )else/g, "failure")
     .replaceAll(/\bttl\b/g, "ttlMs")
     .replaceAll(/(?<=[a-z])_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }

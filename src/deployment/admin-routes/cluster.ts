@@ -16,6 +16,9 @@ import { classProbe } from "../../classes/caller/admin.ts";
 import { isBoundName } from "../../group/base/group-name.ts";
 import { type AnyGroupRequest, anyGroupResource } from "../lookup/any-group.ts";
 import { describeGroup } from "../health/group-status.ts";
+import { term } from "../../store/model/terms.ts";
+import type { Advice } from "../../group/base/advice.ts";
+import { warningJson } from "../../store/http/advice.ts";
 
 export const clusterRoutes = [
   anyGroupResource("/cluster", { GET: describeCluster }),
@@ -39,8 +42,11 @@ async function settle({ cluster, name, request, target, parameters }: AnyGroupRe
   if (nodes.every(({ member }) => member.id !== node)) throw new ApiError("unknown_node", `${node} is not a member.`);
   // A node that is being rebuilt shows that an earlier request was interrupted.
   if (!force && statuses.every(({ divergence }) => (divergence?.state ?? "rebuilt") === "rebuilt")) {
-    const advice = `To give all nodes the data of ${node} anyway, use force=true.`;
-    throw new ApiError("not_confirmed", `No node that responds reports a dispute. ${advice}`);
+    const advice = `To give all nodes the data of ${node} anyway, use`;
+    throw new ApiError(
+      "not_confirmed",
+      (door) => `No node that responds reports a dispute. ${advice} ${term(door, "flag", "force")}.`,
+    );
   }
   await chooseNode(target, node);
   return jsonResponse(200, { group: name, node }, cluster.lastPosition(target.group));
@@ -52,14 +58,19 @@ async function skip({ cluster, name, request, target, parameters }: AnyGroupRequ
   const force = parameters.firmFlag("force");
   const fields = await readFields(request, ["entry", "onward"]);
   const entry = fields.number("entry");
-  if (entry === 0) fields.refuse("entry", "must be the index of an entry, as GET /cluster shows it");
+  if (entry === 0) {
+    throw new ApiError(
+      "invalid_body",
+      (door) => `entry must be the index of an entry, as ${term(door, "get_cluster")} shows it.`,
+    );
+  }
   const skipped = await skipEntry(cluster, target, entry, { force, onward: fields.flag("onward") });
   return jsonResponse(200, { group: name, ...skipped }, cluster.lastPosition(group));
 }
 
-const warning =
+const warning = ({ force }: Advice): string =>
   "This group was recovered by force. Writes that only the lost nodes had committed are gone. All entries in this node's log " +
-  "now count as committed. Nodes of the former group are refused. Add the other survivors again with force=true.";
+  `now count as committed. Nodes of the former group are refused. Add the other survivors again with ${force}.`;
 
 /**
  * Appended to `warning` after a recovery of the system group, which stores tokens and users. A lost change to a token
@@ -92,5 +103,6 @@ async function recover({ cluster, name, request, target, parameters }: AnyGroupR
   const { groupId, lastIndex, newlyCommitted, position } = await recoverGroup(cluster, target, recovery);
   if (isListed) await recordRecovery(cluster, target, position.generation);
   const recovered = { group: name, node, group_id: groupId, last_index: lastIndex, newly_committed: newlyCommitted };
-  return jsonResponse(200, { ...recovered, warning: warning + (group === systemGroup ? systemWarning : "") }, position);
+  const warned = warningJson((door) => warning(door) + (group === systemGroup ? systemWarning : ""));
+  return jsonResponse(200, { ...recovered, ...warned }, position);
 }

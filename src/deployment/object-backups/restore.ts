@@ -22,7 +22,8 @@ import { halfRestoredText } from "../../classes/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { BackupKind, OpenBackup } from "./backup-kind.ts";
 import type { FoundObject } from "./lookup.ts";
-import { httpAdvice } from "../../store/http/advice.ts";
+import { asHttp } from "../../store/http/advice.ts";
+import type { Advice } from "../../group/base/advice.ts";
 
 const maxFailures = 100;
 
@@ -73,8 +74,9 @@ export async function backUpNow(
   const outcome = await backUpObject({ registry, kind, target, reason, notices });
   if (!(outcome instanceof Error)) return outcome;
   const code = outcome instanceof ApiError ? outcome.code : "unavailable";
-  const cause = outcome instanceof ApiError ? outcome.messageIn(httpAdvice) : outcome.message;
-  throw new ApiError(code, `The backup of the present state failed: ${cause}`, { ambiguous: false });
+  const cause = (door: Advice): string =>
+    outcome instanceof ApiError ? outcome.messageIn(asHttp(door)) : outcome.message;
+  throw new ApiError(code, (door) => `The backup of the present state failed: ${cause(door)}`, { ambiguous: false });
 }
 
 /** Returns the backup of the state before the first attempt at this restore, or null if there is none. */

@@ -16,6 +16,7 @@ import {
   type OperationDescription,
   optional,
   type ResourceDescription,
+  terms,
   text,
   textThat,
   boolean,
@@ -119,6 +120,7 @@ export function clusterDescription(): ResourceDescription {
         last_index: whole,
         newly_committed: whole,
         warning: text,
+        warning_terms: terms,
       }),
     },
     operations: {

@@ -30,6 +30,7 @@ import {
   type ParameterSchemas,
   queryOf,
   type ResourceDescription,
+  terms,
   text,
   boolean,
 } from "../../store/http/openapi/schema.ts";
@@ -88,7 +89,7 @@ const inputErrors: Readonly<Record<string, readonly ErrorCode[]>> = {
 
 const errorSchema = objectOf({
   error: described(
-    objectOf({ code: text, message: text, ambiguous: boolean }),
+    objectOf({ code: text, message: text, ambiguous: boolean, "terms?": terms }),
     "A code for programs, a message for people, and whether a write may still take effect.",
   ),
 });

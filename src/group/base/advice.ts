@@ -23,6 +23,8 @@ export interface Advice {
   readonly checkMembers: string;
   /** What follows the cause of an error, by its code. `subject` is what the error is about, such as a group. */
   readonly remedies?: Readonly<Partial<Record<RemediedCode, (subject: string) => string>>>;
+  /** Returns what stands for a term in the message. Only the door that lists the terms of a message has it. */
+  readonly mark?: (term: { readonly name: string; readonly subject: string; readonly text: string }) => string;
 }
 
 /** For a program that calls the library itself. `ApiError.message` has this advice. */

@@ -41,6 +41,7 @@ import { largeValueAdvice } from "../model/large-values.ts";
 import { operationFields } from "./accepted.ts";
 import { lifetimeOf, parseInt64, type Refuse, ttlMsOf } from "./parse.ts";
 import { storeRefusal } from "../service/refusals.ts";
+import { term } from "../model/terms.ts";
 
 export function readKey(fields: Fields, name = "key"): Uint8Array {
   return readBytes(fields, name) ?? fields.refuse(name, "is required");
@@ -125,9 +126,10 @@ function readPut(fields: Fields, nowMs: number): PutOperation {
 function readValue(fields: Fields, name: "value" | "to"): Uint8Array {
   const value = fields.bytes(name, "encoding") ?? new Uint8Array(0);
   if (value.length <= maxValueBytes) return value;
+  const path = fields.pathOf(name);
   throw new ApiError(
     "too_large",
-    `${fields.pathOf(name)} must be at most ${maxValueBytes} bytes long. ${largeValueAdvice}`,
+    (door) => `${term(door, "field", path)} must be at most ${maxValueBytes} bytes long. ${largeValueAdvice}`,
   );
 }
 

@@ -29,6 +29,10 @@ import {
 } from "./idempotency.ts";
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
 import { countdown, type Target } from "../../group/base/target.ts";
+import { term } from "../model/terms.ts";
+import type { ErrorMessage } from "../../group/base/advice.ts";
+
+const expiredEarlier: ErrorMessage = (door) => `${term(door, "field", "expires_at")} had passed at an earlier attempt.`;
 
 /**
  * A full store still returns the remembered result of a repeated command up to this size. It may refuse a longer one
@@ -160,7 +164,7 @@ export class Batch {
     if (found instanceof ApiError) return found;
     if (isProbeResult(found.result)) {
       // The clock of another Worker may be ahead.
-      return this.lineAt(at).expired ?? new ApiError("invalid_body", "expires_at had passed at an earlier attempt.");
+      return this.lineAt(at).expired ?? new ApiError("invalid_body", expiredEarlier);
     }
     try {
       return outcomeIn("txn", found.result, found);

@@ -13,6 +13,7 @@ import { parseJsonWith } from "../../client/base/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { networkFailure } from "./network/failure.ts";
+import { withOwnWords } from "./own-words.ts";
 import { proxyFor } from "./network/proxy.ts";
 import { restoreCommandOf } from "./restore/advised-command.ts";
 import { parseResponse } from "./raft-json.ts";
@@ -225,9 +226,7 @@ export class Connection {
     const isUnanswered = !this.isOurs && ["unreachable", "unexpected_response", "timeout"].includes(error.code);
     const cause = isUnanswered ? networkFailure(url, error) : undefined;
     if (cause !== undefined) return new RaftError(error.code, cause, error);
-    // The server's messages name the headers and parameters of the HTTP API. The user of a command writes neither, so
-    // they are put in terms of raftctl.
-    if (messageOf(error) !== needsToken) return withOptions(error, url);
+    if (messageOf(error) !== needsToken) return withOwnWords(error, { restore: (term) => restoreCommandOf(term, url) });
     const isGiven = this.settings.token !== undefined;
     return new RaftError(
       error.code,
@@ -290,37 +289,4 @@ function isPage(response: Response): boolean {
 
 function isJson(response: Response): boolean {
   return response.headers.get("content-type")?.includes("json") === true;
-}
-
-/** Replaces the API's routes and parameters in a message with the commands and options of raftctl. */
-export function withOptions(error: RaftError, url?: string): RaftError {
-  const message = inOwnWords(messageOf(error), url);
-  return message === messageOf(error) ? error : new RaftError(error.code, message, error);
-}
-
-/** Like `withOptions`, for a warning of the server. */
-export function inOwnWords(message: string, url?: string): string {
-  // A request can contain a user's prefix, which must stay as it is.
-  const parts = message.split(/`(POST \/v1\/groups\/[^\s/]+\/restore\?[^\s`]+)`/);
-  return parts.map((part, at) => (at % 2 === 0 ? withOwnNames(part) : `\`${restoreCommandOf(part, url)}\``)).join("");
-}
-
-function flagOf(parameter: string): string {
-  return `--${parameter.replace("=true", "").replace("_", "-")}`;
-}
-
-function withOwnNames(message: string): string {
-  return message
-    .replaceAll(/\b(?:accept_loss|allow_empty|dry_run|force|former|revive_tokens)=true/g, flagOf)
-    .replace("with revision= or time=", "with --revision or --time")
-    .replace("lease_ttl=1h", "--lease-ttl 1h")
-    .replaceAll(/\bformat=(?=lines|workers-kv|consul|etcd)/g, "--format ")
-    .replace(/PUT \/v1\/groups\/(\S+) creates/, "`raftctl group put $1` creates")
-    .replace("A group is created on first use, or with PUT.", "`raftctl group put` creates one.")
-    .replace(" GET /v1/token shows what you may do.", "")
-    .replace("GET /cluster", "`raftctl status`")
-    .replaceAll("repeat with revision=", "repeat with --revision ")
-    .replace("use another Idempotency-Key", "leave out --continue")
-    .replace("with its epoch,", "with --epoch")
-    .replace(" Send the request again with the same Idempotency-Key to continue.", "");
 }

@@ -21,7 +21,7 @@ import {
 } from "../../client/index.ts";
 import { describeLeaderChange } from "../shared/leader-change.ts";
 import { percent } from "../../client/base/bytes.ts";
-import { errorOf, isTransient, messageOf } from "../../client/base/errors.ts";
+import { errorOf, isTransient } from "../../client/base/errors.ts";
 import { companionPrefixes } from "../../store/model/companions.ts";
 import { isCarried } from "../../store/model/private-keys.ts";
 import { dumpedValue, jsonOf, maxKeyBytes, textOf } from "./bytes.ts";
@@ -43,6 +43,7 @@ import type {
 } from "./store.ts";
 import { behind } from "./store.ts";
 import { compacted, watchedHistory } from "./watched-history.ts";
+import { withOwnWords } from "./own-words.ts";
 
 export interface RaftServer {
   readonly client: RaftClient;
@@ -117,8 +118,8 @@ export class RaftStore implements Store {
       if (!(error instanceof RaftError) || !["invalid_body", "too_large"].includes(error.code)) throw error;
       // Most commands send a transaction of one operation. Their user has written no transaction, so its path, such as
       // `success[0].put.`, is removed from the message.
-      const isSingle = txn.if === undefined && txn.success?.length === 1;
-      throw isSingle ? new RaftError(error.code, messageOf(error).replace(/success\[0\]\.\w+\./, "")) : error;
+      if (txn.if !== undefined || txn.success?.length !== 1) throw error;
+      throw withOwnWords(error, { field: ({ text: path }) => path.replace(/^success\[0\]\.\w+\./, "") });
     }
   }
 

@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { PartlyDone } from "../../../src/tools/cli/exit.ts";
 import { createProgram } from "../../../src/tools/cli/program.ts";
 import { Output } from "../../../src/tools/cli/terminal/output.ts";
+import { TestWorker } from "../../group/test-worker.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -76,4 +77,15 @@ test("a deletion names its group only at a terminal", async ({ onTestFinished })
   expect((await run("del k", deleted)).printed).toEqual(["1 key deleted"]);
   process.stderr.isTTY = true;
   expect((await run("del k", deleted)).printed).toEqual(["1 key deleted", expect.stringContaining("in group")]);
+});
+
+test.each([
+  ["mv a a", "TO must differ from FROM."],
+  ["cp --prefix a/ a/b/", "TO must not begin with FROM, unless --revision is given."],
+  [`take ${"k".repeat(2049)}`, "invalid_body: key must be 1 to 2048 bytes long."],
+])("an error names the arguments of the command, and no path of a request (%#)", async (line, message) => {
+  const worker = new TestWorker();
+  vi.stubGlobal("fetch", (input: string, init: RequestInit) => worker.send(init.method ?? "GET", input, init));
+  const words = [...line.split(" "), "--url", "http://localhost"];
+  await expect(createProgram().parseAsync(words, { from: "user" })).rejects.toMatchObject({ message });
 });

@@ -13,6 +13,8 @@ import { ApiError } from "../../../group/base/errors.ts";
 import { isObject } from "../../../support/json/json.ts";
 import { checkedEntry, checkedTtlMs, dumpedMetadata, type Entry, type Lifetime, readEntry } from "./entry.ts";
 import type { TextPart } from "./text-parts.ts";
+import { term } from "../../model/terms.ts";
+import type { Advice } from "../../../group/base/advice.ts";
 
 /**
  * The dialect `lines` has the entries of this store's export without its header line. They may also be in a JSON list.
@@ -24,10 +26,12 @@ export type Dialect = (typeof dialects)[number];
  * The advice in errors about an ambiguous format. A dump of Workers KV can be one object whose member names are the
  * keys, so it can look like a record of any other format.
  */
-export const bulkAdvice = "If each member is a key of Workers KV, add format=workers-kv.";
-export const consulAdvice = "If the file is for `consul kv import`, format=consul decodes its values.";
-export const etcdAdvice =
-  "Add format=etcd if its key and value are base64, and format=lines if they are as in an export.";
+export const bulkAdvice = (door: Advice): string =>
+  `If each member is a key of Workers KV, add ${term(door, "format", "workers-kv")}.`;
+export const consulAdvice = (door: Advice): string =>
+  `If the file is for \`consul kv import\`, ${term(door, "format", "consul")} decodes its values.`;
+export const etcdAdvice = (door: Advice): string =>
+  `Add ${term(door, "format", "etcd")} if its key and value are base64, and ${term(door, "format", "lines")} if they are as in an export.`;
 
 /** A value of a dump in one of these dialects. `entry` is null for a value that is not a key. */
 export interface Dialectal {
@@ -80,7 +84,10 @@ export function readDialect(part: TextPart, known: Dialect | null, isNamed: bool
       return { dialect, entry: readEntry(json, path) };
     case "workers-kv":
       if (!isNamed && "flags" in json) {
-        throw new ApiError("invalid_body", `${path} has "flags", unlike the first one. ${consulAdvice}`);
+        throw new ApiError(
+          "invalid_body",
+          (door) => `${path} has "flags", unlike the first one. ${consulAdvice(door)}`,
+        );
       }
       if (isNamed || !ownFields.some((name) => name in json)) return workersKvValue(json, path, nowMs);
       return { dialect: "lines", entry: readEntry(json, path) };
@@ -97,7 +104,7 @@ function dialectOf(json: Json, path: string): Dialect {
     // This store's export has the same fields, and its texts can look like base64. Only the order of the fields tells
     // the two apart.
     if (Object.keys(json)[1] === "create_revision") return "etcd";
-    throw new ApiError("invalid_body", `${path} can be a key of etcd or of an export. ${etcdAdvice}`);
+    throw new ApiError("invalid_body", (door) => `${path} can be a key of etcd or of an export. ${etcdAdvice(door)}`);
   }
   if ("key" in json && "value" in json) return "workers-kv";
   const isList = "name" in json && !("value" in json);
@@ -114,7 +121,10 @@ function readMember(text: string, path: string, known: Dialect | null, nowMs: nu
   const named = `${path} (${JSON.stringify(name.slice(0, maxShownLength))})`;
   if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value, named);
   if (isHeader(name, value)) {
-    throw new ApiError("invalid_body", `${named} has no value. For a dump of etcd, use format=etcd.`);
+    throw new ApiError(
+      "invalid_body",
+      (door) => `${named} has no value. For a dump of etcd, use ${term(door, "format", "etcd")}.`,
+    );
   }
   const dialect = "workers-kv";
   if (known !== null && known !== dialect) throw foreign(`${named} is a member of an object`, known);

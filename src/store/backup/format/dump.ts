@@ -22,6 +22,8 @@ import { largeValueAdvice } from "../../model/large-values.ts";
 import { archiveFormat, etcdSource, exportFormat } from "./export-writer.ts";
 import { KeyNames } from "./key-names.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
+import { term } from "../../model/terms.ts";
+import { type ErrorMessage, spell } from "../../../group/base/advice.ts";
 
 export type DumpFormat = "export" | Dialect;
 
@@ -140,7 +142,7 @@ export class DumpReader {
   /** Whether all entries so far can be Consul's without flags, and whether one of them is unlikely to be plain text. */
   private readonly asConsul = { isPossible: true, isLikely: false };
   /** The first signs of loss. */
-  readonly losses: string[] = [];
+  readonly losses: ErrorMessage[] = [];
   private readonly acceptsLoss: boolean;
   private readonly named: Dialect | undefined;
   /** The number of keys in the source, if the dump states it. */
@@ -259,11 +261,14 @@ export class DumpReader {
       return new Lines(blankLines);
     }
     if (named === undefined && /^\{ *"(?:create|mod)_revision": *"?\d+"?, *"key":/.test(start)) {
-      throw new ApiError("invalid_body", `Line 1 can be a key of etcd or of an export. ${etcdAdvice}`);
+      throw new ApiError("invalid_body", (door) => `Line 1 can be a key of etcd or of an export. ${etcdAdvice(door)}`);
     }
     if (named !== "workers-kv" && indentedLine.test(start)) {
-      const advice = `Write each entry on one line, as \`jq -c\` does. ${bulkAdvice}`;
-      throw new ApiError("invalid_body", `The first entry spans several lines. ${advice}`);
+      const advice = "Write each entry on one line, as `jq -c` does.";
+      throw new ApiError(
+        "invalid_body",
+        (door) => `The first entry spans several lines. ${advice} ${bulkAdvice(door)}`,
+      );
     }
     const seemsOfLines = startOfLine.test(start) && !startOfBulk.test(start);
     if (named === undefined ? seemsOfLines : named === "lines" && start.startsWith("{")) {
@@ -309,7 +314,7 @@ export class DumpReader {
       const isGuess = this.named === undefined && this.lastNumber === 0 && this.format !== null;
       if (!isGuess || !(error instanceof ApiError)) throw error;
       if (!mayBeBulk(parseLine(part.text, `Line ${part.number}`))) throw error;
-      throw new ApiError(error.code, `${error.message} ${bulkAdvice}`);
+      throw new ApiError(error.code, (door) => `${error.messageIn(door)} ${bulkAdvice(door)}`);
     }
   }
 
@@ -320,9 +325,13 @@ export class DumpReader {
   }
 
   /** Reports a sign that the dump lacks data of its source. Throws unless the caller accepts the loss. */
-  private lose(sign: string, remedy = "Make the dump again"): void {
+  private lose(sign: ErrorMessage, remedy: ErrorMessage = "Make the dump again"): void {
     if (!this.acceptsLoss) {
-      throw new ApiError("invalid_body", `${sign} ${remedy}, or import it as it is with accept_loss=true.`);
+      throw new ApiError(
+        "invalid_body",
+        (door) =>
+          `${spell(sign, door)} ${spell(remedy, door)}, or import it as it is with ${term(door, "flag", "accept_loss")}.`,
+      );
     }
     if (this.losses.length < maxLosses) this.losses.push(sign);
   }
@@ -370,8 +379,8 @@ export class DumpReader {
     const other = [name, partner].find((one) => one !== undefined && this.names.has(one));
     if (other !== undefined) {
       const seen = other === name ? `${JSON.stringify(name)} twice` : `"${other}" and "${name}"`;
-      const advice = `A line must begin with "key".${other === name ? "" : ` ${bulkAdvice}`}`;
-      this.lose(`The dump has the names ${seen}, so they seem to be fields and not keys. ${advice}`);
+      const sign = `The dump has the names ${seen}, so they seem to be fields and not keys. A line must begin with "key".`;
+      this.lose(other === name ? sign : (door) => `${sign} ${bulkAdvice(door)}`);
     }
     if (this.names.size < maxNames) this.names.add(name);
   }
@@ -445,11 +454,14 @@ export class DumpReader {
       losses.push(`${message}, and were skipped: ${large.text}.`);
     }
     if (nulls.count > 0) this.lose(`These keys have the value null, and can only be skipped: ${nulls.text}.`);
-    const asText = `If they are text, add format=${this.format}`;
+    const asText: ErrorMessage = (door) => `If they are text, add ${term(door, "format", `${this.format}`)}`;
     if (this.keys > 0 && this.seemsEncoded) {
-      this.lose("All keys and values look like base64. format=etcd decodes them.", asText);
+      this.lose(
+        (door) => `All keys and values look like base64. ${term(door, "format", "etcd")} decodes them.`,
+        asText,
+      );
     } else if (asConsul.isPossible && asConsul.isLikely) {
-      this.lose(`All values look like base64. ${consulAdvice}`, asText);
+      this.lose((door) => `All values look like base64. ${consulAdvice(door)}`, asText);
     }
     if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`);
     if (this.section === null) return;

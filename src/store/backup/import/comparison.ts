@@ -19,6 +19,7 @@ import { RowHash } from "../../../support/sql/row-hash.ts";
 import { splitByCount } from "../../../support/split.ts";
 import { type Entry, entryOf } from "../format/entry.ts";
 import { ReadBack } from "./read-back.ts";
+import { term } from "../../model/terms.ts";
 
 /** The parts of an entry that a comparison needs. */
 export interface Expected {
@@ -187,8 +188,12 @@ export class Comparison {
     if (this.equal > 0 || this.differing === 0) return;
     const cause =
       "An earlier request with this Idempotency-Key has written these keys, but the group no longer has them.";
-    throw new ApiError("idempotency_key_reused", `${cause} To write them again, use another Idempotency-Key.`, {
-      isConclusive: !hasDeleted,
-    });
+    throw new ApiError(
+      "idempotency_key_reused",
+      (door) => `${cause} To write them again, ${term(door, "other_key")}.`,
+      {
+        isConclusive: !hasDeleted,
+      },
+    );
   }
 }

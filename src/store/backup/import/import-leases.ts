@@ -21,6 +21,7 @@ import { bytesFromLatin1, wholeKeyRange } from "../../model/key-text.ts";
 import { hasEnded, type Lifetime } from "../format/entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import { Retries } from "./retries.ts";
+import { term } from "../../model/terms.ts";
 
 /**
  * The ids of the new leases are derived from the import's idempotency key, so that a repeated import finds them. They
@@ -67,7 +68,10 @@ export class ImportLeases {
       const result = decodeResult(answer.body);
       if (result?.status !== "refused" || result.refusal.reason !== "idempotency_key_reused") return [];
       const cause = "An earlier import with this Idempotency-Key had another lease_ttl, or none.";
-      throw new ApiError("idempotency_key_reused", `${cause} To change the TTLs, use another Idempotency-Key.`);
+      throw new ApiError(
+        "idempotency_key_reused",
+        (door) => `${cause} To change the TTLs, ${term(door, "other_key")}.`,
+      );
     });
     this.isTtlChecked = true;
   }

@@ -37,6 +37,8 @@ import { requireSavedTarget } from "./unsaved-values.ts";
 import { hasChanged } from "./source-changes.ts";
 import { SystemRestore } from "./system-restore.ts";
 import { recordBegun, recordFailed, recordFinished } from "./progress.ts";
+import { spell } from "../../../group/base/advice.ts";
+import { warningJson } from "../../http/advice.ts";
 
 /**
  * Starts the restore. It resolves once the backup's state is open, so that a damaged backup is refused before a
@@ -228,7 +230,7 @@ function reportOf(plan: RestorePlan, begun: Restored, result: RestoreResult, sys
     ...(remembered && { remembered }),
     ...(isOfOtherDeployment(backup, from.env) && { other_deployment: true }),
     ...(!begun.isRaised && { revision_raised: false }),
-    ...(warnings.length > 0 && { warning: warnings.join(" ") }),
+    ...(warnings.length > 0 && warningJson((door) => warnings.map((one) => spell(one, door)).join(" "))),
   };
 }
 

@@ -14,7 +14,7 @@ import { withoutLaterDeployments } from "../archive/deployment.ts";
 import { openArchive } from "../archive/open-archive.ts";
 import { hasLastState } from "../archive/own-state.ts";
 import { backUp } from "../archive/schedule.ts";
-import { httpAdvice } from "../../http/advice.ts";
+import type { ErrorMessage } from "../../../group/base/advice.ts";
 
 /** With these settings, `backUp` makes no new copy because of the last one's age, and no backup expires. */
 const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
@@ -53,13 +53,13 @@ export async function makeFirstBackup({ cluster, target }: StoreClient): Promise
  */
 export async function betweenBackups<Result>(
   store: StoreClient,
-  warnings: string[],
+  warnings: ErrorMessage[],
   write: (hasBackup: boolean) => Promise<Result>,
 ): Promise<Result> {
   const attempt = (when: string): Promise<boolean> =>
     backUpPendingChanges(store).catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;
-      warnings.push(`The target could not be backed up ${when} the restore. ${error.messageIn(httpAdvice)}`);
+      warnings.push((door) => `The target could not be backed up ${when} the restore. ${error.messageIn(door)}`);
       return false;
     });
   const hasBackup = await attempt("before");

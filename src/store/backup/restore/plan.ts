@@ -29,6 +29,8 @@ import type { RestoreRequest } from "./request.ts";
 import { isUnused } from "./succession.ts";
 import { isAttemptOf, refuseTwoStates } from "./repetition.ts";
 import { readUnfinished, unfinishedWarnings } from "./target-records.ts";
+import { term } from "../../model/terms.ts";
+import type { ErrorMessage } from "../../../group/base/advice.ts";
 
 interface Attempt {
   /** The epoch of the target. */
@@ -54,7 +56,7 @@ export interface RestorePlan extends RestoreRequest, Attempt {
   readonly mayCreate: boolean;
   /** Whether the target has an unfinished attempt of this request, with this state. */
   readonly isRepeated: boolean;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly ErrorMessage[];
 }
 
 /**
@@ -164,7 +166,10 @@ async function findAttempt(
   const earlier = await earlierAttempt(store, epoch, archive, name);
   if (epoch > (earlier?.begun.targetEpoch ?? epoch)) {
     const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into.group}.`;
-    throw new ApiError("idempotency_key_reused", `${cause} To roll the new group back, use another Idempotency-Key.`);
+    throw new ApiError(
+      "idempotency_key_reused",
+      (door) => `${cause} To roll the new group back, ${term(door, "other_key")}.`,
+    );
   }
   return { epoch, name, earlier };
 }

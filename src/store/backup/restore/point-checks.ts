@@ -18,6 +18,7 @@ import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./restore-
 import { isOfLostGroup } from "../archive/own-state.ts";
 import { type Present, readPresent } from "../archive/present.ts";
 import { recordChanges } from "../archive/record.ts";
+import { term } from "../../model/terms.ts";
 
 /**
  * Returns the wanted state, or throws an `ApiError`. It returns an earlier state than that of the wanted time only if
@@ -74,8 +75,12 @@ export async function requireMoment(
   const oldest = backups.at(-1);
   const since = oldest && `${new Date(oldest.timeMs).toISOString()}, revision ${oldest.revision}`;
   const message = since === undefined ? "" : ` The oldest state is from ${since}.`;
-  const hint = archive.epoch === 0 || archive.isFormer ? "" : " Backups of a deleted group need former=true.";
-  throw new ApiError("not_found", `No backup of this group has that state.${message}${hint}`);
+  const cause = `No backup of this group has that state.${message}`;
+  if (archive.epoch === 0 || archive.isFormer) throw new ApiError("not_found", cause);
+  throw new ApiError(
+    "not_found",
+    (door) => `${cause} Backups of a deleted group need ${term(door, "flag", "former")}.`,
+  );
 }
 
 /**

@@ -12,6 +12,8 @@ import { digestOf, type StoredRecord } from "../../model/restore-records.ts";
 import type { Archive } from "../archive/archive.ts";
 import { hasState, type Moment } from "../archive/backup.ts";
 import type { RestoreRequest } from "./request.ts";
+import { term } from "../../model/terms.ts";
+import type { Advice } from "../../../group/base/advice.ts";
 
 /** The record that a restore keeps in its target group until it has finished. */
 type Unfinished = StoredRecord<"unfinished">;
@@ -87,12 +89,15 @@ export async function refuseTwoStates(
     // The record is of a restore from the group's own backups.
     if (!isSaved && archive.isFormer) continue;
     const cause = `A restore of ${stateOf(record)} has not finished, and the latest backup has ${stateOf(newest)}.`;
-    const orLatest = `To restore the latest backup, which may lack keys, run ${textOf(request, archive, newest)}.`;
-    const gone =
-      "The first state has been deleted, or is among the backups of a deleted group, which need former=true.";
-    if (!isSaved) throw new ApiError("not_found", `${cause} ${gone} ${orLatest}`);
-    const finish = `To finish that restore, which can undo later writes, run ${textOf(begun, archive, record)}.`;
-    throw new ApiError("not_confirmed", `${cause} ${finish} ${orLatest}`);
+    const orLatest = (door: Advice): string =>
+      `To restore the latest backup, which may lack keys, run ${textOf(door, request, archive, newest)}.`;
+    const gone = "The first state has been deleted, or is among the backups of a deleted group, which need";
+    if (!isSaved) {
+      throw new ApiError("not_found", (door) => `${cause} ${gone} ${term(door, "flag", "former")}. ${orLatest(door)}`);
+    }
+    const finish = (door: Advice): string =>
+      `To finish that restore, which can undo later writes, run ${textOf(door, begun, archive, record)}.`;
+    throw new ApiError("not_confirmed", (door) => `${cause} ${finish(door)} ${orLatest(door)}`);
   }
 }
 
@@ -100,11 +105,8 @@ function stateOf({ revision, timeMs }: Omit<Moment, "backup">): string {
   return `revision ${revision} from ${new Date(timeMs).toISOString()}`;
 }
 
-/**
- * Returns the HTTP request that restores `state`, for the advice in an error. raftctl converts this text into its own
- * command.
- */
-function textOf(request: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
+/** Returns the HTTP request that restores `state`, for the advice in an error. */
+function textOf(door: Advice, request: RestoreRequest, archive: Archive, state: Pick<Moment, "revision">): string {
   const { from, into, choices } = request;
   const { only, prefix, exact, allowsEmpty, ifAbsent, leaseTtlMs, dryRun } = choices;
   const parameters = {
@@ -122,7 +124,8 @@ function textOf(request: RestoreRequest, archive: Archive, state: Pick<Moment, "
     revision: state.revision,
   };
   const given = Object.entries(parameters).filter(([, value]) => value !== false && value !== "");
-  return `\`POST /v1/groups/${from.group}/restore?${given.map((pair) => pair.join("=")).join("&")}\``;
+  const query = given.map((pair) => pair.join("=")).join("&");
+  return `\`${term(door, "restore", `${from.group}?${query}`)}\``;
 }
 
 function escaped(bytes: Uint8Array): string {

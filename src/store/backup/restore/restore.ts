@@ -28,6 +28,7 @@ import { type Entry, entryOf } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";
+import { term } from "../../model/terms.ts";
 
 export interface RestoreOptions extends Selection, Pick<ImportOptions, "isTargetMissing"> {
   /** The prefix that the restored keys get in place of `only`, the prefix that selects them in the backup. */
@@ -118,8 +119,11 @@ export class Restore {
     }
     if (exact && !hasKeys && !allowsEmpty) {
       const found = `The backup has no keys${only.length === 0 ? "" : " with this prefix"} at that moment`;
-      const advice = "Check the names, or confirm it with allow_empty=true.";
-      throw new ApiError("not_confirmed", `${found}, so the restore would only delete keys. ${advice}`);
+      const advice = "Check the names, or confirm it with";
+      throw new ApiError(
+        "not_confirmed",
+        (door) => `${found}, so the restore would only delete keys. ${advice} ${term(door, "flag", "allow_empty")}.`,
+      );
     }
     this.isChecked = true;
   }

@@ -17,7 +17,9 @@ import { isOfLostGroup } from "../archive/own-state.ts";
 import { backUpPendingChanges, makeFirstBackup } from "./pending-changes.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
 import type { Restore } from "./restore.ts";
-import { httpAdvice } from "../../http/advice.ts";
+import { asHttp } from "../../http/advice.ts";
+import { term } from "../../model/terms.ts";
+import { type ErrorMessage, spell } from "../../../group/base/advice.ts";
 
 /** Call it before the restore changes anything. Its error has the number `overwritten`. */
 export async function requireSavedTarget(plan: RestorePlan, restore: Restore): Promise<void> {
@@ -38,13 +40,17 @@ export async function requireSavedTarget(plan: RestorePlan, restore: Restore): P
   if (saved === true || plan.acceptsLoss) return;
   await restore.check();
   const loss = `The restore would ${choices.exact ? "replace or delete" : "replace"} ${plural(overwritten, "key")} of ${into.group}, and no backup has the present values.`;
-  let remedy = "A new backup would hide that of an earlier group with this name, so restore into another group.";
-  if (saved !== false) remedy = `The backup before the restore has failed. ${saved.messageIn(httpAdvice)}`;
-  else if (takesOwnNewest && !(await isOfLostGroup(store.cluster, store.target, plan.archive, moment.backup))) {
+  const failure = saved;
+  let remedy: ErrorMessage =
+    "A new backup would hide that of an earlier group with this name, so restore into another group.";
+  if (failure !== false) {
+    remedy = (door) => `The backup before the restore has failed. ${failure.messageIn(asHttp(door))}`;
+  } else if (takesOwnNewest && !(await isOfLostGroup(store.cluster, store.target, plan.archive, moment.backup))) {
     const newest = `The newest backup has revision ${moment.revision}, from ${new Date(moment.timeMs).toISOString()}.`;
-    remedy = `To back them up first, name the state with revision= or time=. ${newest}`;
+    remedy = (door) => `To back them up first, name the state with ${term(door, "state")}. ${newest}`;
   }
-  const message = `${loss} ${remedy} To give the values up, add accept_loss=true.`;
+  const message: ErrorMessage = (door) =>
+    `${loss} ${spell(remedy, door)} To give the values up, add ${term(door, "flag", "accept_loss")}.`;
   // A retry may help if the backup has failed, so that error keeps its code.
   throw new ApiError(saved === false ? "not_confirmed" : saved.code, message, { facts: { overwritten } });
 }

@@ -29,10 +29,12 @@ import { administersGroup, ExportSuccession } from "../import/export-succession.
 import { Importer, maxImportKeyLength } from "../import/import.ts";
 import { SystemRestore } from "../restore/system-restore.ts";
 import { Upload } from "./upload.ts";
-import { httpAdvice } from "../../http/advice.ts";
+import { asHttp, lossesJson, statementOf } from "../../http/advice.ts";
+import { term } from "../../model/terms.ts";
+import type { ErrorMessage } from "../../../group/base/advice.ts";
 
-const keptValues =
-  "The dump has no value for the skipped keys, so they keep theirs. To empty them, import it with accept_loss=true.";
+const keptValues: ErrorMessage = (door) =>
+  `The dump has no value for the skipped keys, so they keep theirs. To empty them, import it with ${term(door, "flag", "accept_loss")}.`;
 /** How long the nodes of a page may be unreachable before an export ends. */
 const pageTimeoutMs = 30_000;
 /** The memory that an export reserves for a page of keys, which it retains while it waits for the next one. */
@@ -174,7 +176,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...system?.omissionsJson,
     ...(remembered && { remembered }),
     ...(!isRaised && { revision_raised: false }),
-    ...(losses.length > 0 && { losses }),
+    ...lossesJson(losses.map((loss) => statementOf(loss))),
     ...(dump.warning !== undefined && { warning: dump.warning }),
     ...(hasPrefix && parameters.text("prefix") === "" && { warning: emptyPrefix }),
     content,
@@ -199,20 +201,29 @@ async function findMissing(store: StoreClient): Promise<ApiError | null> {
 /** The error for a backup of the system group that is sent to another group. */
 export function exposedRecords(code: "invalid_body" | "invalid_parameter", into: string): ApiError {
   const cause = `A backup of ${systemGroup} has the records of all tokens and users, which the readers of ${into} must not see.`;
-  return new ApiError(code, `${cause} Restore it into ${systemGroup}, or check it there with dry_run=true.`);
+  return new ApiError(
+    code,
+    (door) => `${cause} Restore it into ${systemGroup}, or check it there with ${term(door, "flag", "dry_run")}.`,
+  );
 }
 
 export function revivesTokensIn(group: string, parameters: Parameters): boolean {
   const revives = parameters.firmFlag("revive_tokens");
   if (!revives || group === systemGroup) return revives;
-  throw new ApiError("invalid_parameter", `revive_tokens=true applies only to ${systemGroup}, so leave it out.`);
+  throw new ApiError(
+    "invalid_parameter",
+    (door) => `${term(door, "flag", "revive_tokens")} applies only to ${systemGroup}, so leave it out.`,
+  );
 }
 
 function refuseUnknownTtls(entries: readonly DumpedEntry[]): void {
   const key = entries.find(({ lifetime }) => lifetime?.leftMs === null)?.key;
   if (key === undefined) return;
   const cause = `The key ${JSON.stringify(new TextDecoder().decode(key))} has a lease, but the dump does not have its TTL.`;
-  throw new ApiError("invalid_body", `${cause} Give such keys a TTL, as with lease_ttl=1h.`);
+  throw new ApiError(
+    "invalid_body",
+    (door) => `${cause} Give such keys a TTL, as with ${term(door, "lease_ttl", "1h")}.`,
+  );
 }
 
 /**
@@ -255,14 +266,16 @@ export function leaseTtlMsOf(parameters: Parameters): number | null {
 /** The error of an import that has written a part of the keys. */
 function stopped(error: ApiError, imported: number, mayRepeat: boolean): ApiError {
   const { code, headers, position, facts, ambiguous } = error;
-  const message = error.messageIn(httpAdvice);
-  const advice = mayRepeat
-    ? "Send the request again with the same Idempotency-Key to continue."
-    : "With an Idempotency-Key a retry continues instead of writing them again.";
   // A repetition would be refused again, or reach a successor of the group.
   const isFinal = code === "idempotency_key_reused" || code === "group_deleted";
-  const progress = `${imported} keys were already imported.${isFinal ? "" : ` ${advice}`}`;
-  const said = imported === 0 ? message : `${message} ${progress}`;
+  const said: ErrorMessage = (door) => {
+    const message = error.messageIn(asHttp(door));
+    if (imported === 0) return message;
+    const advice = mayRepeat
+      ? term(door, "same_key")
+      : "With an Idempotency-Key a retry continues instead of writing them again.";
+    return `${message} ${term(door, "imported", `${imported}`)}${isFinal ? "" : ` ${advice}`}`;
+  };
   const details = { ambiguous, headers, facts: { ...facts, imported }, ...(position && { position }) };
   return new ApiError(code, said, details);
 }

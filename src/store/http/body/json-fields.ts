@@ -12,6 +12,8 @@ import { encodeText } from "../../../support/bytes/records.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import { isObject } from "../../../support/json/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
+import { term } from "../../model/terms.ts";
+import { type ErrorMessage, spell } from "../../../group/base/advice.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -59,21 +61,20 @@ export class Fields {
     this.given = value;
     const unknown = Object.keys(value).find((name) => !known.includes(name));
     if (unknown === undefined) return;
-    const advice = known.length === 0 ? "remove it" : `use ${this.spelled(known)}`;
-    this.refuseAll(`has an unknown field ${wording.nameOf(unknown.slice(0, maxShownLength))}: ${advice}`);
+    this.refuseAll(unknownField(wording.nameOf(unknown.slice(0, maxShownLength)), this.spelled(known)));
   }
 
   pathOf(name: string): string {
     return (this.path === "" ? "" : `${this.path}.`) + this.wording.nameOf(name);
   }
 
-  refuse = (name: string, rule: string, named: readonly string[] = []): never => {
-    throw new ApiError("invalid_body", `${this.pathOf(name)} ${[rule, this.spelled(named)].join(" ").trim()}.`);
+  refuse = (name: string, rule: ErrorMessage, named: readonly string[] = []): never => {
+    throw brokenRule(this.pathOf(name), rule, this.spelled(named));
   };
 
   /** Refuses the object as a whole. */
-  refuseAll(rule: string): never {
-    throw new ApiError("invalid_body", `${this.path || this.wording.whole} ${rule}.`);
+  refuseAll(rule: ErrorMessage): never {
+    throw brokenRule(this.path || this.wording.whole, rule);
   }
 
   withoutNull(rule: string, names = this.known): this {
@@ -168,6 +169,19 @@ export class Fields {
   private spelled(names: readonly string[]): string {
     return names.map(this.wording.nameOf).join(", ");
   }
+}
+
+// These two are no methods, because the message of an error would then retain the parsed JSON.
+function unknownField(name: string, known: string): ErrorMessage {
+  return (door) =>
+    `has an unknown field ${term(door, "field", name)}: ${known === "" ? "remove it" : `use ${term(door, "field", known)}`}`;
+}
+
+function brokenRule(path: string, rule: ErrorMessage, names = ""): ApiError {
+  return new ApiError("invalid_body", (door) => {
+    const broken = `${spell(rule, door)} ${term(door, "field", names)}`.trim();
+    return `${term(door, "field", path)} ${broken}.`;
+  });
 }
 
 export function parseJsonText(text: string, what: string): unknown {

@@ -85,6 +85,12 @@ export const whole: Schema = { type: "integer", minimum: 0 };
 export const encoding = oneOf("utf8", "base64");
 export const revisions = { create_revision: whole, mod_revision: whole, version: whole };
 
+export const terms = described(
+  listOf(objectOf({ name: text, subject: text, text, at: whole })),
+  "The fields, parameters, headers and routes that the text names, for a tool that has its own words for them. Each `text` " +
+    "begins at `at`, in UTF-16 code units. The names may change between releases.",
+);
+
 export function described(schema: Schema, description: string): Schema {
   return { ...schema, description };
 }

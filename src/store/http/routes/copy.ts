@@ -22,6 +22,7 @@ import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
 import { spell } from "../../../group/base/advice.ts";
 import { httpAdvice } from "../advice.ts";
+import { term } from "../../model/terms.ts";
 
 export const copyRoutes = [
   resource("/copy", { POST: (request) => copyKeys(request, false) }),
@@ -62,8 +63,11 @@ export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy
   const revision = fields.number("revision");
   if (fields.has("revision") && revision === 0) fields.refuse("revision", "must be a positive integer");
   if (revision === 0 && equalBytes(isPrefix ? to.subarray(0, from.length) : to, from)) {
-    const rule = isPrefix ? "must not begin with prefix" : "must differ from key";
-    fields.refuse("to", moves ? rule : `${rule}, unless revision is given`);
+    const [rule, source] = isPrefix ? ["must not begin with", "prefix"] : ["must differ from", "key"];
+    fields.refuse("to", (door) => {
+      const exception = moves ? "" : `, unless ${term(door, "field", "revision")} is given`;
+      return `${rule} ${term(door, "field", source)}${exception}`;
+    });
   }
   const existing = fields.choice("existing", existingChoices) ?? "refuse";
   return {

@@ -46,6 +46,7 @@ import { encodeCursor, keyBeforePage, pageLimit, Parameters } from "../parameter
 import { parseCount } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { plainResource, type Resource, resource } from "./resource.ts";
+import { term } from "../../model/terms.ts";
 
 const maxLimit = 1000;
 /** The largest page with `status=true`, which costs a call to a node for each group. */
@@ -127,7 +128,7 @@ async function describeGroup({ cluster, target }: GroupRequest): Promise<Respons
     const { present, deleted } = await new GroupDirectory(cluster, target).find(group);
     if (deleted !== null) throw groupDeleted();
     if (present === null) {
-      throw new ApiError("not_found", "There is no such group. A group is created on first use, or with PUT.");
+      throw new ApiError("not_found", (door) => `There is no such group. ${term(door, "first_use")}`);
     }
   }
   // One node alone may have missed a change of the members.

@@ -28,6 +28,7 @@ import {
   type StoreClient,
   type StoreOutcome,
 } from "../store.ts";
+import { term } from "../../model/terms.ts";
 
 /**
  * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `conditions`
@@ -80,8 +81,8 @@ export async function revertKeyTo(
 export function refuseEarlierRights({ target }: StoreClient): void {
   if (target.group !== systemGroup) return;
   const cause = `An earlier value of ${systemGroup} can make a revoked token valid again, or widen its rights.`;
-  const advice = "Create or change the token instead. If you do mean that, restore the key with revive_tokens=true.";
-  throw new ApiError("invalid_group", `${cause} ${advice}`);
+  const advice = "Create or change the token instead. If you do mean that, restore the key with";
+  throw new ApiError("invalid_group", (door) => `${cause} ${advice} ${term(door, "flag", "revive_tokens")}.`);
 }
 
 type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly hasLeftLease?: boolean };

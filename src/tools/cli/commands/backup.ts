@@ -7,7 +7,6 @@
 
 import type { Command } from "commander";
 import { RaftError } from "../../../client/index.ts";
-import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
@@ -143,7 +142,7 @@ async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean
   if ((stored.until_keys ?? stored.keys) === 0 && !mayBeEmpty) {
     output.note(`${connection.name} has no keys. Check the name of the group.`, "yellow");
   }
-  if (stored.warning !== undefined) output.note(inOwnWords(stored.warning), "yellow");
+  if (stored.warning !== undefined) output.note(stored.warning, "yellow");
   const line = `${keys} saved to the bucket, ${formatBytes(stored.bytes)}`;
   if (asNote) output.note(line);
   else await (output.isJson ? output.json(stored) : output.line(line));

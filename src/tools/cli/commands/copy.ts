@@ -7,6 +7,7 @@ import { contextOf, parseCount, reportChange, show, untilInterrupted } from "../
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { plural } from "../../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
+import { withOwnWords } from "../own-words.ts";
 
 interface CopyFlags {
   readonly prefix?: boolean;
@@ -89,9 +90,6 @@ function explain(error: unknown, isPrefix: boolean): unknown {
   // The message says how many keys are done, and how to go on.
   if (error.ambiguous && "keys" in error.facts) return new PartlyDone(error.code, messageOf(error), "");
   if (error.code !== "invalid_body") return error;
-  const message = messageOf(error)
-    .replace(/^to /, "TO ")
-    .replace(/\b(?:key|prefix)\b/, "FROM")
-    .replace("revision", "--revision");
-  return new CliError(message, exitCode.usage);
+  const names: Readonly<Record<string, string>> = { to: "TO", key: "FROM", prefix: "FROM", revision: "--revision" };
+  return new CliError(messageOf(withOwnWords(error, { field: ({ text }) => names[text] ?? text })), exitCode.usage);
 }

@@ -11,7 +11,7 @@ import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../../client/index.ts";
 import { recoveryOf } from "../../../node/protocol/group-id.ts";
 import { commandFor } from "../../../group/base/group-name.ts";
-import { inOwnWords } from "../connection.ts";
+import { withoutTerms } from "../own-words.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
@@ -76,9 +76,10 @@ export function addRecoverCommand(program: Command): void {
         if (node !== undefined && !isKnown) throw unknownNode(command, node);
         return;
       }
-      const result = await showElapsed("recovering", recoverFrom(context, [node], { force: flags.force }));
+      const recovery = recoverFrom(context, [node], { force: flags.force });
+      const { result, warning } = withoutTerms(await showElapsed("recovering", recovery));
       await reportChange(context, result, `recovered from ${node}`);
-      const advice = `${inOwnWords(result.warning)}\n${commandFor(connection.group, "members add ID")} adds nodes.`;
+      const advice = `${warning}\n${commandFor(connection.group, "members add ID")} adds nodes.`;
       if (!output.isJson) output.note(advice.trim(), "yellow");
     });
 }
@@ -163,13 +164,14 @@ async function recoverGroup(
   const timeoutMs = isStalled ? Math.max(connection.timeoutMs, stalledTimeoutMs) : undefined;
   const recover = node === undefined ? recoverFromBest : recoverFrom;
   const recovery = recover(context, candidates, { force: flags.force, timeoutMs });
-  const result = await recovery.catch((error: unknown) => {
+  const sent = await recovery.catch((error: unknown) => {
     if (error instanceof RaftError && error.code === "group_alive") return null;
     throw error;
   });
-  if (result === null) return await reportStep(context, { step: "none" }, nothingToRecover);
+  if (sent === null) return await reportStep(context, { step: "none" }, nothingToRecover);
+  const { result, warning } = withoutTerms(sent);
   await reportStep(context, { step: "recovered", ...result }, `recovered from ${result.node}`);
-  if (!output.isJson) reportWarning(context, inOwnWords(result.warning));
+  if (!output.isJson) reportWarning(context, warning);
   if (flags.add !== undefined) await addVoters(context, result.group_id, flags);
 }
 

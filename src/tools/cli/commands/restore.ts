@@ -15,7 +15,7 @@ import { type Command, Option } from "commander";
 import { type ImportResult, RaftError } from "../../../client/index.ts";
 import { parsePartition } from "../../../client/base/partition-name.ts";
 import { partitionIndex } from "../../../client/base/partitions.ts";
-import { inOwnWords } from "../connection.ts";
+import { withoutTerms } from "../own-words.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { withFile } from "../files/paths.ts";
@@ -540,7 +540,7 @@ async function confirmPreview(
     preview.from === target.connection.group && flags.former !== true && (flags.time ?? flags.revision) === undefined;
   const isDecided = isOwnNewest || flags.acceptLoss === true;
   const warnings = lossesOf(isDecided ? { ...preview, overwritten: 0 } : preview, true, target);
-  if (preview.warning !== undefined && hasKeys(preview)) warnings.unshift(inOwnWords(preview.warning));
+  if (preview.warning !== undefined && hasKeys(preview)) warnings.unshift(withoutTerms(preview).warning);
   if (warnings.length > 0) await confirm(warnings.join(" "), flags.yes);
 }
 

@@ -1,6 +1,7 @@
 /** Turns a restore that the server advises into a command that can be pasted into a shell. */
 
 import { shellWord } from "../../../group/base/group-name.ts";
+import type { Term } from "../../../store/model/terms.ts";
 
 /**
  * The parameters that become options without a value. A user who pastes the advised command has already chosen it, so
@@ -21,10 +22,10 @@ const options: Readonly<Record<string, string>> = {
  *
  * @param url the server that gave the advice. Without `--url`, the pasted command would go to `RAFT_URL`, which may be another deployment
  */
-export function restoreCommandOf(request: string, url?: string): string {
-  const [, group = "", query = ""] = /^POST \/v1\/groups\/(.+)\/restore\?(.+)$/.exec(request) ?? [];
+export function restoreCommandOf({ subject, text }: Term, url?: string): string {
+  const [group = "", query = ""] = subject.split("?");
   const parameters = [...new URLSearchParams(query)];
-  if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return request;
+  if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return text;
   const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${shellWord(value)}`);
   return `raftctl ${url === undefined ? "" : `--url ${shellWord(url)} `}--group ${shellWord(group)} restore ${words.join(" ")}`;
 }

@@ -13,7 +13,8 @@ import { compareBytes } from "../../../support/bytes/compare.ts";
 import { type ImportResult, RaftError } from "../../../client/index.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
-import { withOptions } from "../connection.ts";
+import { inOwnWords, lossesIn } from "../own-words.ts";
+import { lossesJson, statementOf } from "../../../store/http/advice.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -86,7 +87,8 @@ export class FileParts {
         }
       }
     } catch (error) {
-      throw error instanceof ApiError ? withOptions(new RaftError(error.code, error.message)) : error;
+      if (!(error instanceof ApiError)) throw error;
+      throw new RaftError(error.code, inOwnWords(statementOf((door) => error.messageIn(door))));
     }
     yield partOf(at, lines);
   }
@@ -112,7 +114,7 @@ export class FileParts {
       name: "created" | "replaced" | "skipped" | "expired" | "deleted" | "differing" | "overwritten",
     ): number => parts.reduce((total, part) => total + (part[name] ?? 0), 0);
     const [expired, deleted, differing] = [sum("expired"), sum("deleted"), sum("differing")];
-    const losses = [...this.dump.losses, ...new Set(parts.flatMap((part) => part.losses ?? []))];
+    const ofParts = new Map(parts.flatMap(lossesIn).map((loss) => [loss.message, loss]));
     return {
       ...parts[0],
       format,
@@ -126,7 +128,7 @@ export class FileParts {
       ...(differing > 0 && { differing }),
       ...(sum("overwritten") > 0 && { overwritten: sum("overwritten") }),
       ...(parts.some((part) => part.remembered === true) && { remembered: true }),
-      ...(losses.length > 0 && { losses }),
+      ...lossesJson([...this.dump.losses.map((loss) => statementOf(loss)), ...ofParts.values()]),
       ...(warning !== undefined && { warning }),
       content,
     };

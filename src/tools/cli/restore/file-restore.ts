@@ -12,7 +12,6 @@ import { firstWriteKeys } from "../../../store/backup/format/entry.ts";
 import { type ImportOptions, type ImportResult, RaftError } from "../../../client/index.ts";
 import { importOptionsOf, type RestoreFlags } from "../commands/backup-file.ts";
 import type { Context } from "../context.ts";
-import { messageOf } from "../exit.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, plural } from "../../../support/format.ts";
@@ -21,6 +20,7 @@ import { Attempts } from "./attempts.ts";
 import { withConverted } from "./etcd-snapshot.ts";
 import { headOf } from "./file-bytes.ts";
 import { FileParts, type KeySpan, overlap, partBytes } from "./file-parts.ts";
+import { withOwnWords } from "../own-words.ts";
 
 /**
  * The warning after Ctrl-C. The server notices a closed connection only when it has read all that was sent, and goes on
@@ -142,14 +142,12 @@ class FileRestore {
   private senderOf(body: Uint8Array, at: number, revision?: number): Send {
     const part = { ...importOptionsOf(this.flags), format: "lines", part: at + 1, source_revision: revision } as const;
     return (options) =>
-      this.context.connection
-        .administer((admin) => admin.importKeys(body, { ...part, ...options }))
-        .catch((error: unknown) => {
+      this.context.connection.administer((admin) =>
+        admin.importKeys(body, { ...part, ...options }).catch((error: unknown) => {
           // The server counts only the keys of this part.
-          throw error instanceof RaftError
-            ? new RaftError(error.code, messageOf(error).replace(/ \d+ keys were already imported\./, ""), error)
-            : error;
-        });
+          throw error instanceof RaftError ? withOwnWords(error, { imported: () => "" }) : error;
+        }),
+      );
   }
 
   private async check(send: Send): Promise<ImportResult> {

@@ -2,7 +2,7 @@
 
 import type { ImportResult } from "../../../client/index.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
-import { inOwnWords } from "../connection.ts";
+import { withoutTerms } from "../own-words.ts";
 import { type Context, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { plural } from "../../../support/format.ts";
@@ -34,12 +34,13 @@ export function lossesOf(result: ImportResult, isPreview: boolean, { connection:
  * @param mayBeEmpty whether a backup without keys is normal and needs no warning, as in one of many partitions
  */
 export async function reportRestore(
-  result: ImportResult,
+  sent: ImportResult,
   flags: RestoreFlags,
   target: Context,
   mayBeEmpty = false,
 ): Promise<void> {
   const { output } = target;
+  const { result, warning, losses } = withoutTerms(sent);
   const { created, replaced, skipped, expired, deleted = 0, differing = 0, extra = 0 } = result;
   const counts = [`${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`];
   if (deleted > 0) counts.push(`${deleted} deleted`);
@@ -47,7 +48,7 @@ export async function reportRestore(
   if (result.verified === true && flags.dryRun !== true) counts.push("verified");
   const means = flags.dryRun === true ? "Nothing was written. A restore would result in: " : "";
   await reportChange(target, result, means + counts.join(", "));
-  for (const loss of result.losses ?? []) output.note(inOwnWords(loss), "yellow");
+  for (const loss of losses) output.note(loss, "yellow");
   if (expired > 0 && flags.leaseTtl === undefined && result.from !== undefined) {
     output.note("The backup does not say how long some leases last. Give their keys a TTL with --lease-ttl.");
   }
@@ -55,7 +56,7 @@ export async function reportRestore(
     const isEmpty = created + replaced + skipped + expired === 0;
     if (isEmpty && !mayBeEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
     else if (!output.isJson && !mayBeEmpty) output.note(`from the backup of ${result.from}`);
-    if (!isEmpty && result.warning !== undefined) output.note(inOwnWords(result.warning), "yellow");
+    if (!isEmpty && warning !== "") output.note(warning, "yellow");
     for (const loss of lossesOf(result, flags.dryRun === true, target)) output.note(loss, "yellow");
   } else if (created + replaced + skipped + expired + deleted === 0 && !mayBeEmpty) {
     const advice =

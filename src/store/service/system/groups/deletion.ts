@@ -30,6 +30,7 @@ import {
   type FoundNodes,
   readRecord,
 } from "../../../../group/administration/recorded-nodes.ts";
+import { term } from "../../../model/terms.ts";
 
 /**
  * Identifies the group that a request means. Suppose that the response to a deletion is lost, another client creates
@@ -115,8 +116,10 @@ async function findAgain(cluster: ClusterClient, target: Target, first: FoundNod
 
 function ofSuccessor(epoch: number): ApiError {
   const cause = "This request may be meant for an earlier group of this name, which is already deleted.";
-  const advice = `To delete the current group, retry the request with its epoch, ${epoch}.`;
-  return new ApiError("not_confirmed", `${cause} ${advice}`, { facts: { epoch } });
+  const advice = "To delete the current group, retry the request with";
+  return new ApiError("not_confirmed", (door) => `${cause} ${advice} ${term(door, "epoch", `${epoch}`)}.`, {
+    facts: { epoch },
+  });
 }
 
 /**
