@@ -1,6 +1,6 @@
 /** Reads the source files of this project and their imports. */
 
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { globSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 
 export const projectPath = resolve(import.meta.dirname, "../..");
@@ -32,6 +32,16 @@ export function readTree(folder = projectPath): SourceFile[] {
     if (!entry.isFile() || binaryFile.test(entry.name) || statSync(path).size > 4_000_000) return [];
     return [{ path: relative(projectPath, path).replaceAll("\\", "/"), text: readFileSync(path, "utf8") }];
   });
+}
+
+/**
+ * Returns the path of the module in `src` that ends like this, such as `./src/client/index.ts`. The benchmarks also
+ * run on the source of an earlier commit, whose folders may differ.
+ */
+export function findModule(ending: string, root = projectPath): string {
+  const [path, ...others] = globSync(`src/**/${ending}`, { cwd: root });
+  if (path === undefined || others.length > 0) throw new Error(`src must have exactly one ${ending}`);
+  return `./${path.replaceAll("\\", "/")}`;
 }
 
 const importStatement =

@@ -10,7 +10,7 @@ import type * as Outlive from "../../src/client/base/outlive.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { waitUntil } from "../fuzz/durable-object.ts";
 import { sourceOf } from "../support/guard-mutants.ts";
-import { projectPath } from "../support/source-tree.ts";
+import { findModule, projectPath } from "../support/source-tree.ts";
 import type { VirtualResponse } from "../system/http.ts";
 import { Actor, type Timeline } from "../system/timeline.ts";
 import { WorkerRequest } from "../system/worker-request.ts";
@@ -19,7 +19,7 @@ import type { World } from "./world.ts";
 
 type Modules = typeof Client & typeof Middleware & typeof Outlive & { readonly Hono: typeof Hono };
 
-const entries = ["./src/client/index.ts", "./src/client/base/outlive.ts", "./src/client/adapters/hono.ts", "hono"];
+const entries = ["./src/client/index.ts", "./src/client/base/outlive.ts", findModule("adapters/hono.ts"), "hono"];
 const { outputFiles } = await build({
   stdin: { contents: entries.map((path) => `export * from "${path}";`).join(""), resolveDir: projectPath },
   bundle: true,

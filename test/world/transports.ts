@@ -3,6 +3,7 @@
 import { registerHooks } from "node:module";
 import type { Raft } from "../../src/store/binding/entrypoint.ts";
 import { connect, type Fetch, type RaftClient } from "../../src/client/index.ts";
+import { findModule } from "../support/source-tree.ts";
 import { type Callee, exchange } from "../system/exchange.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate, platformContext } from "../system/isolate.ts";
@@ -19,12 +20,13 @@ registerHooks({
   },
 });
 
+const entrypoint = `../../${findModule("binding/entrypoint.ts")}`;
 let copies = 0;
 
 /** Call it once for each isolate, before its world begins. */
 export async function loadBinding(): Promise<typeof Raft> {
   copies += 1;
-  return ((await import(`../../src/store/binding/entrypoint.ts?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
+  return ((await import(`${entrypoint}?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
 }
 
 /** A request of the client as it arrives. */

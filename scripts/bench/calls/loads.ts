@@ -1,9 +1,9 @@
 /** The ways to call the product, each as a load on a metered Worker. */
 
 import { execFile } from "node:child_process";
-import { globSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { findModule } from "../../../test/support/source-tree.ts";
 import type { Kind, MeteredWorker } from "./metered-worker.ts";
 
 export interface Load {
@@ -97,9 +97,16 @@ function batches(headers: () => Record<string, string>): Load["run"] {
 }
 
 async function importKeys({ root, origin }: MeteredWorker, group: string, count: number): Promise<void> {
-  // An earlier commit may have it in another folder.
-  const [main = ""] = globSync("src/**/cli/main.ts", { cwd: root });
-  const words = [join(root, main), "--url", origin, "--group", group, "import", "-", "--format=ndjson"];
+  const words = [
+    join(root, findModule("cli/main.ts", root)),
+    "--url",
+    origin,
+    "--group",
+    group,
+    "import",
+    "-",
+    "--format=ndjson",
+  ];
   const imported = promisify(execFile)(process.execPath, words);
   imported.child.stdin?.end(linesOf(entriesOf(crypto.randomUUID(), count)));
   await imported;
