@@ -117,7 +117,7 @@ interface Statement<Listed = Term> {
 export const statements = new WeakMap<object, Statement>();
 
 /** Puts other words in the place of the terms. An empty text leaves a term out. */
-export function reworded<Listed extends Term>(
+export function withWords<Listed extends Term>(
   { message, terms = [] }: Statement<Listed>,
   wordsOf: (term: Listed) => string,
 ): Statement<Listed> {
@@ -141,7 +141,7 @@ export function errorOf(
   rename = inCallerNames,
 ): RaftError {
   const sent = { message: String(message), terms: terms as Term[] | undefined };
-  const statement = reworded(sent, ({ name, text }) => (name === "field" ? rename(text) : text));
+  const statement = withWords(sent, ({ name, text }) => (name === "field" ? rename(text) : text));
   statements.set(facts, statement);
   return new RaftError(String(code), statement.message, { ambiguous: ambiguous === true, facts });
 }

@@ -1,6 +1,6 @@
 /** Puts raftctl's commands and options in the place of the HTTP API's terms, which the server lists with a message. */
 
-import { messageOf, RaftError, reworded, statements } from "../../client/base/errors.ts";
+import { messageOf, RaftError, withWords, statements } from "../../client/base/errors.ts";
 import type { Statement, Term, TermName } from "../../store/model/terms.ts";
 import { restoreCommandOf } from "./restore/advised-command.ts";
 
@@ -27,7 +27,7 @@ const ownWords: Words = {
 /** A term of a later release stays as it is. @param special the words that differ for this message */
 export function inOwnWords(statement: Statement, special: Partial<Words> = {}): string {
   const words: Partial<Words> = { ...ownWords, ...special };
-  return reworded(statement, (term) => words[term.name]?.(term) ?? term.text).message;
+  return withWords(statement, (term) => words[term.name]?.(term) ?? term.text).message;
 }
 
 /** Like `inOwnWords`, for an error. The client may have put its own text around the server's message. */
