@@ -299,6 +299,16 @@ describe("a token with a rate", () => {
     expect(keys).toBe(0);
   });
 
+  test("is refused with that cause if its prefixes make it look a lease up first", async () => {
+    const { deployment } = await setUp();
+    const limited = await deployment.create({ prefixes: ["r/"], quotas: { requests_per_second: 2 } });
+    const granted = await deployment.call("POST", "/v1/leases?ttl=1h", undefined, as(limited));
+    const { id } = await granted.json<{ id: string }>();
+    await deployment.admin.get("/v1/kv?prefix=r/", as(limited));
+    const refused = await deployment.call("PUT", `/v1/kv/r/a?lease=${id}`, "1", as(limited));
+    expect(await failure(refused)).toEqual({ status: 429, code: "quota_exceeded", ambiguous: false });
+  });
+
   test("has each request counted once, however many calls the request takes", async () => {
     const { deployment, limited } = await setUp();
     deployment.nodes.group().elect("n2");
