@@ -141,7 +141,7 @@ function nodeClassOf(text: string): string {
 /** The bindings that a program declares for its classes, beside the one that every local cluster has. */
 function bindingsOf({ text }: Block): Record<string, string> {
   const nodeClass = nodeClassOf(text);
-  const declared = [...text.matchAll(/readonly (\w+): DurableObjectNamespace(?:<(\w+)>)?/g)];
+  const declared = [...text.matchAll(/\b([A-Z][A-Z_]*): DurableObjectNamespace(?:<(\w+)>)?/g)];
   return Object.fromEntries(
     declared.map(([, name = "", bound = nodeClass]) => [name, bound === nodeClass ? "KeyValueNode" : bound]),
   );

@@ -110,6 +110,6 @@ test("a program can use documented members, and no internal one", () => {
 
 test("no declaration that is marked as internal is published", () => {
   const files = globSync("dist/**/*.d.ts", { cwd: folder });
-  expect(files).toContain(join("dist", "state-machine.d.ts"));
+  expect(files).toContain(join("dist", "node", "state-machine.d.ts"));
   expect(files.filter((file) => readFileSync(join(folder, file), "utf8").includes("@internal"))).toEqual([]);
 });
