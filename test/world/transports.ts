@@ -20,13 +20,13 @@ registerHooks({
   },
 });
 
-const entrypoint = `../../${findModule("binding/entrypoint.ts")}`;
+const bindingPath = `../../${findModule("binding/entrypoint.ts")}`;
 let copies = 0;
 
 /** Call it once for each isolate, before its world begins. */
 export async function loadBinding(): Promise<typeof Raft> {
   copies += 1;
-  return ((await import(`${entrypoint}?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
+  return ((await import(`${bindingPath}?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
 }
 
 /** A request of the client as it arrives. */
