@@ -305,7 +305,7 @@ describe("a token with a rate", () => {
     const granted = await deployment.call("POST", "/v1/leases?ttl=1h", undefined, as(limited));
     const { id } = await granted.json<{ id: string }>();
     await deployment.admin.get("/v1/kv?prefix=r/", as(limited));
-    const refused = await deployment.call("PUT", `/v1/kv/r/a?lease=${id}`, "1", as(limited));
+    const refused = await deployment.call("PUT", `/v1/kv/r/a?lease=${id}`, {}, as(limited));
     expect(await failure(refused)).toEqual({ status: 429, code: "quota_exceeded", ambiguous: false });
   });
 
