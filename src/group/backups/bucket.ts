@@ -1,4 +1,4 @@
-/** Calls R2 for a caller, who gets `unavailable` in place of its errors. */
+/** Calls R2, and reports its errors as `unavailable`. */
 
 import { ApiError } from "../base/errors.ts";
 import {
