@@ -24,6 +24,7 @@ const narrowing: Readonly<Record<string, Narrowing>> = {
   },
   if: { without: "run the operations in any case" },
   prefix: { without: "use no prefix", unless: ["key"], accepts: "" },
+  base: { without: "use no prefix", accepts: "" },
   by: { without: "add 1" },
   min: { without: "set no lower bound" },
   max: { without: "set no upper bound" },

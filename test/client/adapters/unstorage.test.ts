@@ -107,7 +107,8 @@ test.each(["prefix", "bsae", "Base", "namespace"])("%s in place of base is refus
 });
 
 test("a base that would be misread is refused, and so is an unknown option of an item", async () => {
-  expect(() => driverOf({ base: null as never })).toThrow("`base` must be text");
+  expect(() => driverOf({ base: {} as never })).toThrow("`base` must be text");
+  for (const base of [undefined, null]) expect(() => driverOf({ base: base as never })).toThrow(`\`base\` is ${base}`);
   expect(() => driverOf({ base: "app", ownsPrefix: "false" as never })).toThrow("`ownsPrefix` must be true or false");
   await expect(driverOf({}).setItem("a", "1", { ifabsent: true } as never)).rejects.toThrow("`ifabsent`");
   expect(await storedKeys()).toEqual([]);
