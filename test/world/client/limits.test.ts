@@ -54,7 +54,9 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const both = await Promise.all([limit(stage, 1, options), limit(stage, 1, options)]);
       expect(both.map(({ allowed }) => allowed)).toEqual([true, true]);
       await Promise.all(
-        stage.workers.map((one) => one.request((raft) => raft.refundLimit("ada", both[0], { ...options, cost: 2 }))),
+        both.map((one, at) =>
+          stage.worker(at).request((raft) => raft.refundLimit("ada", one, { ...options, cost: 2 })),
+        ),
       );
       expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
     }));
@@ -66,6 +68,19 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       const result = await limit(stage, 0, keyed);
       for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", result, keyed));
       expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
+    }));
+
+  test("each call is refunded once, however often and wherever its refund is repeated", () =>
+    onStage({}, async (stage) => {
+      const rule = { ...options, max: 6 };
+      const results = await Promise.all(Array.from({ length: 6 }, (_, at) => limit(stage, at % 2, rule)));
+      for (const [at, result] of results.slice(0, 4).entries()) {
+        const refund = (worker: World["workers"][number]) =>
+          worker.request((raft) => raft.refundLimit("ada", result, rule));
+        await Promise.all(stage.workers.map(refund));
+        await refund(stage.worker(0));
+        expect(await limit(stage, 0, { ...rule, cost: 0 })).toMatchObject({ remaining: at + 1 });
+      }
     }));
 
   test.each([30_000, 61_500, 200_000])("a refund after %i ms frees a place only while its call counts", (afterMs) =>
