@@ -3,10 +3,12 @@
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { crc32 } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import * as client from "../../../src/client/index.ts";
 import { connect } from "../../../src/client/index.ts";
 import { partitionIndex } from "../../../src/client/base/partitions.ts";
 import { projectPath } from "../../support/source-tree.ts";
+import { allDoors } from "../option-samples.ts";
 
 test("the test vectors of the manual hold, for zlib too", () => {
   const page = readFileSync(`${projectPath}/docs/build/partitions.md`, "utf8");
@@ -37,4 +39,20 @@ test.each([undefined, null, {}, Number.NaN, 1.5, 2 ** 60])("%s is not a tenant",
 
 test.each([undefined, 0, 1.5, 1025])("%s is not a number of partitions", (partitions) => {
   expect(() => connect({ partitions }).partition("a")).toThrow("`partitions` must be");
+});
+
+test.each([false, true])("a client of partitions sends no call to the ordinary group (stream: %s)", async (stream) => {
+  const error = { code: "forbidden", message: "No.", ambiguous: false };
+  const fetch = vi.fn(async () => Response.json({ error }, { status: 403 }));
+  const raft = connect({ url: "https://raft.example", fetch, group: "orders", partitions: 4, stream });
+  for (const door of allDoors(client).filter(({ name }) => !/^admin\.|observe/.test(name))) {
+    await expect(door.call(raft, door.required)).rejects.toThrow("call partition(tenant) first");
+  }
+  // An observer sends its request only when it is read.
+  await expect((await raft.observe("e")).next()).rejects.toThrow("call partition(tenant) first");
+  const admin = new client.RaftAdmin(raft);
+  await expect(admin.createBackup()).rejects.toThrow("call partition(tenant) first");
+  expect(fetch).not.toHaveBeenCalled();
+  await expect(admin.putGroup("orders._p4.0")).rejects.toThrow("forbidden");
+  await expect(raft.partition("a").get("a")).rejects.toThrow("forbidden");
 });
