@@ -29,7 +29,9 @@ import {
   manyNames,
   metadataText,
   nameBytes,
+  optionsIn,
   type PutOptions,
+  refuseConditions,
   shortBytes,
   textIn,
   typeIn,
@@ -88,9 +90,10 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     return call("PUT", async (writes) => {
       const key = this.#keyOf(nameBytes("PUT", textIn(given("put", 1, name))));
       given("put", 2, value);
-      const nowMs = Date.now();
-      const expiration = expirationOf(options ?? {}, nowMs);
-      const metadata = metadataText(options ?? {});
+      const [wanted, nowMs] = [optionsIn("put", options), Date.now()];
+      refuseConditions(wanted);
+      const expiration = expirationOf(wanted, nowMs);
+      const metadata = metadataText(wanted);
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
       await holdingAnswers(this.#store(writes), [name, value, options], (store) =>
@@ -111,7 +114,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
 
   list(options: ListOptions | null = {}): Promise<unknown> {
     const list = async (store: StoreClient): Promise<unknown> => {
-      const { prefix, limit, cursor } = options ?? {};
+      const { prefix, limit, cursor } = optionsIn("list", options);
       const query = listQuery({
         prefix: this.#keyOf(shortBytes("GET", textIn(prefix ?? ""))),
         after: cursorOf(cursor),

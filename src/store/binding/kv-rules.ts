@@ -61,6 +61,14 @@ export function given(method: "get" | "put" | "delete", position: 1 | 2, value: 
   throw new KvError(new TypeError(message));
 }
 
+/** Returns the options of a call. Throws for a prefix or a lifetime in their place, which would otherwise be ignored. */
+export function optionsIn<Options extends object>(method: "put" | "list", options: Options | null): Partial<Options> {
+  if (typeof options === "object") return options ?? {};
+  const [position, type] = method === "put" ? [3, "PutOptions"] : [1, "ListOptions"];
+  const message = `Failed to execute '${method}' on 'KvNamespace': parameter ${position} is not of type '${type}'.`;
+  throw new KvError(new TypeError(message));
+}
+
 export function complain(method: string, status: number, message: string): KvError {
   return new KvError(new Error(`KV ${method} failed: ${status} ${message}`));
 }
@@ -121,9 +129,8 @@ export function expirationOf(options: PutOptions, nowMs: number): number | undef
   const now = Math.floor(nowMs / 1000);
   if (expirationTtl !== undefined) return now + ttlOf(expirationTtl);
   if (expiration === undefined) {
-    // Workers KV ignores unknown options, but this one is the store's own way to make a key expire.
-    if (Reflect.get(options, "ttlMs") === undefined) return undefined;
-    throw complain("PUT", 400, "Unknown option `ttlMs`. Use `expirationTtl`, in seconds.");
+    refuseOwnOptions(options, ["ttlMs", "expiresAt", "lease"], "Use `expirationTtl` or `expiration`, in seconds.");
+    return undefined;
   }
   const time = wholeIn(expiration);
   if (time > now + maxTtl) {
@@ -140,6 +147,21 @@ export function expirationOf(options: PutOptions, nowMs: number): number | undef
   if (time >= now + minTtl) return time;
   const rule = `Expiration times must be at least ${minTtl} seconds in the future.`;
   throw complain("PUT", 400, `Invalid expiration of ${time}. ${rule}`);
+}
+
+/** Workers KV has no conditional writes. */
+export function refuseConditions(options: PutOptions): void {
+  refuseOwnOptions(
+    options,
+    ["ifAbsent", "ifPresent", "ifRevision"],
+    "For a condition, use `put` of durable-raft/client.",
+  );
+}
+
+/** Workers KV ignores unknown options, but a caller that passes one of the store's own relies on its effect. */
+function refuseOwnOptions(options: PutOptions, names: readonly string[], advice: string): void {
+  const name = names.find((one) => (Reflect.get(options, one) ?? false) !== false);
+  if (name !== undefined) throw complain("PUT", 400, `Unknown option \`${name}\`. ${advice}`);
 }
 
 function ttlOf(expirationTtl: unknown): number {
