@@ -10,6 +10,8 @@ import { isObject } from "../json/json.ts";
 
 const memberFields = ["id", "role", "locationHint"];
 
+const ifThereIsData = " If the deployment has data, delete it instead, because a jurisdiction has other, empty nodes.";
+
 const isJurisdiction = (value: unknown): boolean =>
   typeof value === "string" && /^(?:eu|us|fedramp(?:-high)?)$/i.test(value);
 
@@ -26,7 +28,8 @@ export function misspeltPlacement(env: object, regions: readonly string[]): stri
     if (variables.has(known)) continue;
     for (const [name, value] of variables) {
       if (/^raft/i.test(name) && fits(value) && isWithinEdits(name.toUpperCase(), known, 2)) {
-        return `${name} is unknown. Rename it to ${known}.`;
+        const unless = known === "RAFT_JURISDICTION" ? ifThereIsData : "";
+        return `${name} is unknown. Rename it to ${known}.${unless}`;
       }
     }
   }

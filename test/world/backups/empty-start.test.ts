@@ -242,7 +242,7 @@ test("a misspelt setting refuses the first write of a default group that a probe
     await world.ask("weur", "GET", "kv/a");
     Object.assign(world.variables, { RAFT_JURISDICTON: "eu" });
     world.updateObjects("immediate");
-    expect(messageOf(await put(world, "default"))).toContain("RAFT_JURISDICTON");
+    expect(messageOf(await put(world, "default"))).toMatch(/RAFT_JURISDICTON .* has data, delete it instead/);
   }));
 
 test("an application's own variables, secrets and bindings are not taken for a misspelt setting", () => {
