@@ -129,6 +129,7 @@ export class ClassSql implements Sql {
   private spoiled: string | null = null;
   private readonly sql: Sql;
   private readonly capture: RowCapture;
+  private readonly isWrapped: boolean;
   private readonly mayDefine: boolean;
   private readonly changes: Scope["changes"];
 
@@ -139,7 +140,8 @@ export class ClassSql implements Sql {
     this.cursors = new OpenCursors(sql, runner);
     this.pragmas = new ClassPragmas(sql);
     this.changes = changes;
-    this.mayDefine = changes === "rows" && object?.isWrapped === true;
+    this.isWrapped = object?.isWrapped === true;
+    this.mayDefine = changes === "rows" && this.isWrapped;
     // A migration can drop a table before it has read its rows.
     this.readsAhead = changes === "tables";
   }
@@ -288,6 +290,7 @@ export class ClassSql implements Sql {
     const { capture, changes } = this;
     compileChecks(this.sql, statement, bindings ?? []);
     if (changes !== "nothing") this.hasReplacing ||= replaces(tokens);
+    if (!this.isWrapped) bindings?.forEach(requireText);
     const values = (bindings ?? []).map(valueOf);
     const isFirstWrite = !this.pragmas.isUncommitted && (kind === "write" || kind === "define");
     const open = (chosen = text): SqlStorageCursor<Row> => {
@@ -506,6 +509,17 @@ function valueOf(value: unknown): Value {
   if (value instanceof SharedArrayBuffer) return Uint8Array.from(new Uint8Array(value));
   // oxlint-disable-next-line typescript/no-base-to-string
   return isStored(value) ? value : String(value);
+}
+
+/** Refuses an object whose text has none of its content. A wrapped class stores that text, as a plain object does. */
+function requireText(value: unknown, at: number): void {
+  if (typeof value !== "object") return;
+  if (Array.isArray(value)) return value.forEach((item) => requireText(item, at));
+  const stored = valueOf(value);
+  if (stored !== Object.prototype.toString.call(value)) return;
+  const remedy =
+    value instanceof Promise ? "Await it." : "Pass text, a number or bytes, such as JSON.stringify(value).";
+  throw new TypeError(`Parameter ${at + 1} of this statement would turn into the text "${stored}". ${remedy}`);
 }
 
 function isStored(value: unknown): value is Value {

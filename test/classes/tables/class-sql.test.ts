@@ -1,5 +1,6 @@
 /** Tests what the SQL of a class sees of its node. */
 
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { bySnapshot, exactRows } from "../copies.ts";
@@ -48,4 +49,37 @@ test("the check of methods runs one that writes too much only once", () => {
     error: { message: expect.stringContaining("overflow() wrote more than") as unknown },
   });
   expect([instance.runs, exactRows(node.sql)]).toEqual([1, []]);
+});
+
+class Binding extends TestClass {
+  value: unknown;
+
+  create(): void {
+    this.sql.exec("CREATE TABLE t (v)");
+  }
+
+  add(): void {
+    try {
+      this.sql.exec("INSERT INTO t VALUES (?)", this.value as string);
+    } catch {
+      // The call fails anyway.
+    }
+  }
+}
+
+test("a parameter that would lose its content is refused, unless the class is wrapped", () => {
+  const lost = fc.constantFrom<unknown>({ a: 1 }, Promise.resolve(1), new Map(), new Blob([]), new Binding());
+  const named = { toString: () => "named" };
+  const kept = fc.constantFrom<unknown>("[object Object]", 1, null, true, new Date(0), new Uint8Array(1), named);
+  const cases = fc.oneof(fc.tuple(lost, fc.constant(true)), fc.tuple(kept, fc.constant(false)));
+  const property = fc.property(cases, fc.nat(2), fc.boolean(), ([value, isLost], depth, isWrapped) => {
+    const instance = Object.assign(new Binding(), { value: [value, [value], [1, [value]]][depth] });
+    const node = new ClassNode(instance);
+    Object.assign(node.object, { isWrapped });
+    const result = node.apply(write("add"));
+    const isRefused = result.kind === "threw" && String(result.error).includes("Parameter 1");
+    const rows = node.sql.exec("SELECT 1 FROM t").toArray().length;
+    expect([isRefused, rows]).toEqual(isLost && !isWrapped ? [true, 0] : [false, 1]);
+  });
+  fc.assert(property, { seed: 1, numRuns: 60 });
 });
