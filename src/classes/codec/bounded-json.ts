@@ -5,6 +5,7 @@
  * be checked. So this counts the length while it writes, for the messages and results that go to WebSocket clients.
  */
 
+import { jsonLossOf } from "../../support/json/json-loss.ts";
 import { notData, standIns } from "../base/stand-ins.ts";
 
 /** The most characters of a state or a result that a client receives. */
@@ -20,7 +21,7 @@ export function jsonUpTo(
   value: unknown,
   maxLength: number,
   what: string,
-  convert = (item: unknown) => item,
+  convert: (item: unknown, name: string) => unknown = (item) => item,
 ): string | undefined {
   const check = (length: number): void => {
     if (length > maxLength) throw new RangeError(`${what} can have at most ${maxLength} characters of JSON.`);
@@ -29,7 +30,7 @@ export function jsonUpTo(
   let counted = -'"":'.length;
   function count(this: unknown, name: string, given: unknown): unknown {
     if (standIns.has(given as object)) throw notData(`${what} contains`);
-    const item = convert(given);
+    const item = convert(given, name);
     // Each element of a typed array becomes a member, and all their names are built first.
     if (ArrayBuffer.isView(item) && "length" in item) check(counted + '"0":0,'.length * Number(item.length));
     if (typeof item === "string") check(counted + item.length);
@@ -42,4 +43,13 @@ export function jsonUpTo(
   const json = JSON.stringify(value, count) as string | undefined;
   check(json?.length ?? 0);
   return json;
+}
+
+/** Like `jsonUpTo`, but throws a `TypeError` for a value that would turn into `{}` or `null`, such as a set. */
+export function wholeJsonUpTo(value: unknown, maxLength: number, what: string): string | undefined {
+  return jsonUpTo(value, maxLength, what, (item, name) => {
+    const loss = jsonLossOf(item, () => name);
+    if (loss !== undefined) throw new TypeError(`${what} ${loss}`);
+    return item;
+  });
 }

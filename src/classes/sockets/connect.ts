@@ -10,7 +10,7 @@ import { encodeHex } from "../../support/bytes/hex.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
-import { jsonUpTo } from "../codec/bounded-json.ts";
+import { wholeJsonUpTo } from "../codec/bounded-json.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import { liveModule } from "./live-module.ts";
 import { checkTopic } from "./messages.ts";
@@ -66,13 +66,15 @@ async function requestOf(parameters: URLSearchParams, options: ConnectOptions): 
   const { topics, data = null, present = false, state = null, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw new TypeError(`Unknown option \`${unknown}\`. Use topics, data, present, state.`);
+  // Each character of a string would become a topic.
+  if (typeof topics !== "object") throw new TypeError('`topics` must be an array, such as ["news"].');
   for (const topic of topics) checkTopic(topic);
   const key = parameters.get("key") ?? crypto.randomUUID();
   const after = Number(parameters.get("after") ?? Number.NaN);
   return {
     id: await publicId(key),
     key,
-    data: jsonUpTo(data, maxRequestBytes, "The data of a connection") ?? "null",
+    data: wholeJsonUpTo(data, maxRequestBytes, "The data of a connection") ?? "null",
     topics: [...new Set(topics)],
     shown: shownOf(present, data),
     state,
@@ -85,7 +87,7 @@ function shownOf(present: unknown, data: unknown): string | null {
   if (present === false) return null;
   if (present === true && data === null) return "null";
   if (typeof present === "object" && present !== null) {
-    return jsonUpTo(present, maxRequestBytes, "The option `present`") ?? "null";
+    return wholeJsonUpTo(present, maxRequestBytes, "The option `present`") ?? "null";
   }
   const problem =
     present === true ? "`present: true` does not say which part of `data` is public" : "`present` is invalid";

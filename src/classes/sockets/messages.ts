@@ -9,7 +9,7 @@
 
 import { numbersPerMs } from "../../node/protocol/membership.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { jsonUpTo } from "../codec/bounded-json.ts";
+import { wholeJsonUpTo } from "../codec/bounded-json.ts";
 
 /** `message` was sent by a method. The others announce that clients have connected or left. */
 export type MessageEvent = "message" | "joined" | "left";
@@ -70,7 +70,7 @@ export class Messages {
   /** Sends any value that can be serialized as JSON. */
   send(topic: string, message: unknown, time: SendingTime): void {
     checkTopic(topic);
-    const body = jsonUpTo(message, maxMessageLength, "A message");
+    const body = wholeJsonUpTo(message, maxMessageLength, "A message");
     if (body === undefined) throw new TypeError("send() takes a topic, and a message that can be serialized as JSON.");
     this.add(topic, "message", body, time);
   }

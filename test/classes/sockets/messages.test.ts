@@ -1,6 +1,9 @@
 /** Tests which messages are kept for clients that come back. */
 
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import type { Target } from "../../../src/group/base/target.ts";
+import { type ConnectOptions, connectTo } from "../../../src/classes/sockets/connect.ts";
 import { Messages } from "../../../src/classes/sockets/messages.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
@@ -73,4 +76,24 @@ test("a client has missed something after a recovery from a node that had no mes
   messages.recovered();
   for (const text of ["a", "b", "c"]) messages.send("topic", text, { timeMs: 0 });
   for (const seen of [0, 2]) expect(messages.hasAllAfter(seen)).toBe(false);
+});
+
+const upgrade = new Request("https://room/", { headers: { upgrade: "websocket" } });
+const connect = (options: object) => connectTo({} as Target, upgrade, { topics: [], ...options } as ConnectOptions);
+
+test("a message or a connection's value is refused if JSON would lose a part of it", async () => {
+  const lost = fc.constantFrom<unknown>(new Set([1]), new Map(), Promise.resolve(1), Number.NaN, new ArrayBuffer(1));
+  const property = fc.asyncProperty(fc.jsonValue(), lost, async (kept, part) => {
+    const [messages, value] = [filled([]), { kept, inner: [{ part }] }];
+    expect(() => messages.send("topic", value, { timeMs: 0 })).toThrow("in `part`");
+    for (const name of ["data", "present"]) await expect(connect({ [name]: value })).rejects.toThrow("in `part`");
+    const whole = { kept, at: new Date(0), missing: undefined };
+    messages.send("topic", whole, { timeMs: 0 });
+    expect(messages.after(0, 2)).toMatchObject([{ body: JSON.stringify(whole) }]);
+  });
+  await fc.assert(property, { seed: 1, numRuns: 30 });
+});
+
+test.each(["lines", undefined])("a connection with the topics %j is refused", async (topics) => {
+  await expect(connect({ topics })).rejects.toThrow("`topics` must be an array");
 });
