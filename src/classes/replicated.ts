@@ -80,6 +80,13 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       const mistyped = Object.getOwnPropertyNames(new.target.prototype).find((name) => /^onMigrat/i.test(name));
       if (mistyped !== undefined) this.#host.validationError ??= new TypeError(`Rename ${mistyped}() to onMigrate().`);
     }
+    // The methods would write to tables that they take for migrated.
+    if (host === undefined && this.#host.engine.code.hasOnMigrate && !statesVersion(new.target)) {
+      this.#host.validationError ??= new TypeError(
+        `${new.target.name} has no static version, so onMigrate() never runs. ` +
+          "Add `static readonly version = 2;` for its first step, or 1 if it has no step yet.",
+      );
+    }
   }
 
   /**
@@ -255,4 +262,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (typeof name !== "string") throw new TypeError("The name of a method must be a string.");
     if (!this.#host.engine.code.isCallable(name)) throw new TypeError(`This class has no method ${name}().`);
   }
+}
+
+function statesVersion(target: object): boolean {
+  if (target === Replicated) return false;
+  return Object.hasOwn(target, "version") || statesVersion(Object.getPrototypeOf(target) as object);
 }

@@ -55,6 +55,8 @@ export interface Scope {
    */
   readonly mayWrite: () => boolean;
   readonly deleteAll: () => void;
+  /** Throws if a class that extends `Replicated` has no `alarm()`. */
+  readonly requireAlarm?: () => void;
   /** Tracks where a plain object would have committed, for `abort` (`CommitPoints`). Only a wrapped class has it. */
   readonly commits?: { wrote(): void; reached(): void; beginTransaction(): () => void } | undefined;
   /**

@@ -27,6 +27,7 @@ const maxArgumentBytes = 1_500_000;
 
 /** The name by which the alarm runs. No class can have a method of this name. */
 export const alarmMethod = "#alarm";
+export const missingAlarm = (): TypeError => new TypeError("setAlarm() needs a method alarm() in the class.");
 /**
  * The ids of the two rows of the alarm: the alarm itself, and its next retry. The ids of other schedules are positive.
  */

@@ -15,7 +15,7 @@ import { inSection } from "../sandbox/sections.ts";
 
 export interface StorageScope extends Pick<
   Scope,
-  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "commits"
+  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "requireAlarm" | "commits"
 > {
   readonly instance?: Scope["instance"];
   readonly parts: {
@@ -111,6 +111,7 @@ export function classStorage(
       if ((typeof time !== "number" && !(time instanceof Date)) || !Number.isFinite(Number(time))) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
+      present().requireAlarm?.();
       if (writingAlarm(Number(time)) === undefined) return promise(undefined);
       const { parts, clock } = present();
       if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");

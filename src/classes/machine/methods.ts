@@ -34,7 +34,7 @@ import { type Code, StorageFailure, Thrown } from "../base/replicated-class.ts";
 import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
-import { alarmMethod } from "../effects/schedules.ts";
+import { alarmMethod, missingAlarm } from "../effects/schedules.ts";
 import { SpaceCheck } from "./space-check.ts";
 import { MustAwait, type Steps, undone } from "../base/steps.ts";
 import { hasReceived, refuseMovingTables } from "../transfer/move-marks.ts";
@@ -536,6 +536,5 @@ function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
 }
 
 function missingMethod(method: string): TypeError {
-  if (method === alarmMethod) return new TypeError("setAlarm() needs a method alarm() in the class.");
-  return noSuchMethod(method);
+  return method === alarmMethod ? missingAlarm() : noSuchMethod(method);
 }

@@ -10,6 +10,7 @@
  * without `await` (`Steps`).
  */
 
+import { alarmMethod, missingAlarm } from "../effects/schedules.ts";
 import { asyncHooks } from "../base/node-compat.ts";
 import type { ConstructorSql } from "../instance/constructor-sql.ts";
 import type { Instance } from "../instance/instances.ts";
@@ -424,6 +425,10 @@ export class Run {
         }
         sql.hasErased = true;
         eraseRows(this.host);
+      },
+      requireAlarm: () => {
+        const { object } = this.host;
+        if (object.isWrapped !== true && object.methodOf(alarmMethod) === undefined) throw missingAlarm();
       },
       begin: () => sql.begin(),
       attempt: (work) => {

@@ -18,6 +18,8 @@ const miniflare = await startWorkers([
       SETUP: "Setup",
       LOCK: "Lock",
       MISTYPED: "Mistyped",
+      UNVERSIONED: "Unversioned",
+      VERSIONED: "Versioned",
       LAZY: "Reminders",
       PREPARED: "PreparedReminders",
     },
@@ -140,4 +142,14 @@ test("a mistyped hook, a missing binding and a missing time are named", async ()
   expect(await call("MISTYPED", "a", "note")).toContain("Rename onMigration() to onMigrate()");
   expect(await call("MISSING", "a", "note")).toContain("takes the binding of a class");
   expect(await call("SUBJECT", "planning", "plan")).toContain("takes a valid Date");
+});
+
+test("onMigrate() needs a static version, which the class can inherit", async () => {
+  expect(await call("UNVERSIONED", "a", "note")).toContain("Add `static readonly version = 2;`");
+  expect(await call("VERSIONED", "a", "note")).toBe(2);
+});
+
+test("setAlarm() in a class without alarm() fails its call", async () => {
+  expect(await call("SUBJECT", "sleeping", "wake")).toContain("needs a method alarm()");
+  expect(await call("SUBJECT", "sleeping", "count")).toBe(0);
 });

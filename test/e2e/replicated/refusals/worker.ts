@@ -93,6 +93,11 @@ export class Subject extends Replicated<Env> {
     this.schedule(undefined as never, "count");
   }
 
+  wake(): void {
+    this.note();
+    void this.ctx.storage.setAlarm(Date.now() + 1000);
+  }
+
   note(value: unknown = null): number {
     this.sql.exec("INSERT INTO notes VALUES (?)", JSON.stringify(value));
     return this.count();
@@ -145,6 +150,20 @@ export class Mistyped extends Subject {
     this.sql.exec("ALTER TABLE notes ADD more");
   }
 }
+
+export class Unversioned extends Subject {
+  readonly version = 2;
+
+  protected override onMigrate(): void {
+    this.sql.exec("INSERT INTO notes VALUES ('migrated')");
+  }
+}
+
+class Stated extends Unversioned {
+  static override readonly version = 2;
+}
+
+export class Versioned extends Stated {}
 
 export class Lock extends Replicated {
   constructor(ctx: DurableObjectState, env: unknown) {
