@@ -199,9 +199,23 @@ test("rights that are seldom meant get a warning, and prefixes can be removed", 
     (await deployment.call("POST /v1/tokens", { name: "a", role: "writer", ...rights })).body;
   expect((await make({ quotas: { keys: 1 } }))["warning"]).toMatch(/per group/);
   expect(await make({ quotas: { keys: 1 }, groups: ["default"] })).not.toHaveProperty("warning");
-  const { id, warning } = await make({ prefixes: ["shop/*"] });
+  const { id, warning } = await make({ prefixes: ["shop/*/public/"] });
   expect(warning).toMatch(/not a pattern/);
   expect((await deployment.call(`PATCH /v1/tokens/${String(id)}`, { prefixes: "all" })).body["prefixes"]).toEqual([]);
+});
+
+test.each(["*", "shop*", "shop/*", "shop/**"])("the prefix %s is refused, and no token changes", async (prefix) => {
+  const deployment = new Deployment();
+  const rights = { name: "a", role: "writer", prefixes: ["shop/"] };
+  const { id } = (await deployment.call("POST /v1/tokens", rights)).body;
+  const before = await deployment.call("GET /v1/tokens");
+  for (const line of ["POST /v1/tokens", `PATCH /v1/tokens/${String(id)}`]) {
+    expect(await deployment.call(line, { ...rights, prefixes: ["a/", prefix] })).toMatchObject({
+      status: 400,
+      body: { message: "prefixes[1] is not a pattern: leave out the * at its end." },
+    });
+  }
+  expect(await deployment.call("GET /v1/tokens")).toEqual(before);
 });
 
 describe.each<[string, string, string, object | undefined, number]>([

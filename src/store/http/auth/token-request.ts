@@ -91,6 +91,8 @@ function checkGroup(text: string): string | undefined {
 }
 
 function checkPrefix(text: string): string | undefined {
+  // `groups` takes patterns, so a caller may expect the same here.
+  if (text.endsWith("*")) return "is not a pattern: leave out the * at its end";
   const length = encoder.encode(text).length;
   return length >= 1 && length <= maxKeyBytes / 8 ? undefined : `must have 1 to ${maxKeyBytes / 8} bytes`;
 }
