@@ -53,14 +53,11 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const plan = await planRestore(cluster, parsed);
   const end = new AbortController();
   const { restore, report } = await executeRestore(plan, AbortSignal.any([request.signal, end.signal]));
-  const result = report.finally(() => {
-    const { group } = parsed.into;
-    const isUsed = !parsed.choices.dryRun && cluster.lastPosition(group) !== undefined;
-    if (isUsed) registrar.used(group, c.env, keepAliveOf(c));
-  });
-  if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
-  memoryOf(request).keepUntil(result);
-  const events = outcomeEvents("restored", () => result, writesOf(request));
+  // The platform may end the request before the restore ends, so the group is listed now.
+  if (!parsed.choices.dryRun) registrar.used(parsed.into.group, c.env, keepAliveOf(c));
+  if (!acceptsEvents(headers)) return jsonResponse(200, await report, restore.position);
+  memoryOf(request).keepUntil(report);
+  const events = outcomeEvents("restored", () => report, writesOf(request));
   const response = eventStreamResponse(request, events, end, undefined, disconnectCheckMs);
   // Released clients compare this type exactly, so it can't name its charset.
   response.headers.set("content-type", "text/event-stream");

@@ -1,8 +1,9 @@
 /** `POST /v1/restore`: which state it writes, and what it says about it. */
 
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ExportWriter } from "../../../../src/store/backup/format/export-writer.ts";
 import { runBackups } from "../../../../src/store/backup/archive/schedule.ts";
+import { Restore } from "../../../../src/store/backup/restore/restore.ts";
 import { SystemRestore } from "../../../../src/store/backup/restore/system-restore.ts";
 import { ApiError } from "../../../../src/group/base/errors.ts";
 import { GroupDirectory } from "../../../../src/store/service/system/groups/directory.ts";
@@ -37,6 +38,28 @@ test("a new group is listed when it is restored", async () => {
   await client.send("POST", "/v1/backups");
   expect((await client.send("POST", "/v1/restore?into=rehearsal")).status).toBe(200);
   await vi.waitFor(async () => {
+    expect(await (await client.get("/v1/groups")).json()).toMatchObject({
+      groups: [{ group: "default" }, { group: "rehearsal" }],
+    });
+  }, patience);
+});
+
+test.each([true, false])("a new group is listed before its restore ends, with createGroupsByUse %s", async (byUse) => {
+  const env = { RAFT_BACKUPS: fakeBucket(), RAFT_ACCESS: { createGroupsByUse: byUse } };
+  const client = new BackupClient(new FakeNamespace(), env);
+  await client.put("/v1/kv/a", "1");
+  await client.post("/v1/backups");
+  await client.post("/v1/restore?into=dry&dry_run=true");
+  const end = Promise.withResolvers<never>();
+  const run = vi.spyOn(Restore.prototype, "run").mockReturnValue(end.promise);
+  const response = client.post("/v1/restore?into=rehearsal");
+  onTestFinished(async () => {
+    end.reject(new ApiError("unavailable", "The restore was interrupted."));
+    await response;
+    run.mockRestore();
+  });
+  await vi.waitFor(async () => {
+    expect(run).toHaveBeenCalled();
     expect(await (await client.get("/v1/groups")).json()).toMatchObject({
       groups: [{ group: "default" }, { group: "rehearsal" }],
     });
