@@ -42,8 +42,9 @@ export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, advic
     // A caller of `app.request` may pass no environment.
     if ("RAFT_COUNT_REQUESTS" in Object(c.env)) counter.count(c);
     if (status >= 400) await discardBody(c.req.raw);
-    // A group also exists if it has answered with an error, such as that of a missing key.
-    const isServed = status < 400 || c.res.headers.has("x-raft-served-by");
+    // A group also exists if it has answered with an error, such as that of a missing key, or if the request has failed
+    // after some of its writes.
+    const isServed = status < 400 || c.res.headers.has("x-raft-served-by") || writesOf(c.req.raw).mayHaveEffect;
     const { group, rest } = splitPath(c.req.path);
     // If nothing follows the group in the path, the request administers the group and does not use it.
     if (!isServed || !c.req.path.startsWith("/v1/") || rest === "") return;

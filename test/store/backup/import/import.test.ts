@@ -5,6 +5,7 @@ import { failure } from "../../http/client.ts";
 import { faults, on } from "../../../group/faults.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { BackupClient, inPieces, type Json } from "../backup-client.ts";
+import { patience } from "../../../support/patience.ts";
 
 async function messageOf(response: Response): Promise<string> {
   const { error } = await response.json<{ error: { message: string } }>();
@@ -24,6 +25,20 @@ async function exported(): Promise<{ readonly client: BackupClient; readonly tex
 }
 
 describe("an import", () => {
+  test("lists a new group if it fails after its first writes, and not if it has written nothing", async () => {
+    const client = new BackupClient();
+    await client.fill(3000);
+    const lines = (await client.export()).split("\n");
+    expect((await client.import(lines.slice(0, 2).join("\n"), "", {}, "absent")).status).toBe(400);
+    const response = await client.import(lines.slice(0, 2800).join("\n"));
+    expect(await messageOf(response)).toMatch(/keys were already imported/);
+    await vi.waitFor(async () => {
+      expect(await (await client.get("/v1/groups")).json()).toMatchObject({
+        groups: [{ group: "copy" }, { group: "default" }],
+      });
+    }, patience);
+  });
+
   test("makes a copy with the same content", async () => {
     const { client, text } = await exported();
     const { end } = (await client.end()) as { end: Json };
