@@ -12,6 +12,7 @@ import { KeptResults } from "./kept-results.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
 import { keptResultsTable } from "../../support/sql/own-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";
+import { timerBytes } from "../../node/protocol/given-bytes.ts";
 import { invalidResults } from "../../node/contract/internal.ts";
 import type { CommittedCommand, StateMachine } from "../../node/state-machine.ts";
 import { forwarding } from "../../support/forwarding.ts";
@@ -80,7 +81,7 @@ export function exactlyOnce(sql: Sql, machine: StateMachine): StateMachine {
   };
   return forwarding(machine, own as unknown as StateMachine, (name, call) => {
     if (name === "changesTables") return () => false;
-    if (name === "timerCommand") return (...args) => sealed(call(...args) as Uint8Array | undefined);
+    if (name === "timerCommand") return (...args) => sealed(timerBytes(call(...args)));
     return takingCommands.includes(name) ? (command, ...rest) => call(opened(command as Uint8Array), ...rest) : call;
   });
 }

@@ -2,7 +2,7 @@
 
 import { encodeHex } from "../../support/bytes/hex.ts";
 import { writesNextFormats } from "../../support/bytes/next-formats.ts";
-import { encodeText } from "../../support/bytes/records.ts";
+import { bytesOf } from "../../node/protocol/given-bytes.ts";
 import { defaultTimeoutMs, groupTarget, type Target } from "../base/target.ts";
 import { advising, ApiError } from "../base/errors.ts";
 import { checkedKey, drawCallId, hashTag, keyKeptMs, repeatWithKey, reusedKey, tagsOf } from "../client/call-keys.ts";
@@ -174,12 +174,4 @@ function checkedBytes(given: unknown, what: string): Uint8Array {
   const bytes = bytesOf(given, what);
   if (bytes.length <= maxProposedBytes) return bytes;
   throw new ApiError("too_large", `A ${what} can have ${maxProposedBytes} bytes, and this one has ${bytes.length}.`);
-}
-
-/** Returns a copy, because the caller may reuse its buffer while the call is retried. */
-function bytesOf(given: unknown, what: string): Uint8Array {
-  if (typeof given === "string") return encodeText(given);
-  if (given instanceof Uint8Array) return new Uint8Array(given);
-  if (given instanceof ArrayBuffer) return new Uint8Array(given.slice(0));
-  throw new TypeError(`A ${what} must be a string or bytes. Encode other values, for example with JSON.stringify().`);
 }

@@ -137,7 +137,8 @@ export class MachineStart {
     }
   }
 
-  private get hasDefined(): boolean {
+  /** Whether this start has changed a definition, so that the next one meets other tables. */
+  get hasDefined(): boolean {
     const textOf = (schema: readonly SchemaEntry[]): string => JSON.stringify(schema.map(({ sql }) => sql).toSorted());
     return this.dropped.size > 0 || textOf(this.schema) !== textOf(readSchema(this.host.sql));
   }
