@@ -50,7 +50,7 @@ test.each(["csv", "json", "ndjson"])("an empty export as %s keeps a copy of each
 });
 
 test.each([
-  [[], "public/a"],
+  [["--skip-private"], "public/a"],
   [["--prefix", "_raft/"], "_raft/public%2Fmail/result"],
 ])("an export with %j has only the key %s", async (words, exported) => {
   const keys = ["_raft/public%2Fmail/result", "public/a"].filter((key) => key.startsWith(words[1] ?? ""));
@@ -61,6 +61,14 @@ test.each([
     ...words,
   );
   expect(JSON.parse(readFileSync(path, "utf8"))).toEqual({ key: exported, value: "1" });
+});
+
+test("an export that meets a private key without a flag for it leaves the file as it was", async () => {
+  const path = join(folder, "keys.csv");
+  writeFileSync(path, "a,1");
+  const keys = ["A", "_raft/public%2Fmail/result"].map((key) => ({ key, value: "1" }));
+  await expect(exportKeys(keys, path)).rejects.toThrow("--with-private");
+  expect([readFileSync(path, "utf8"), readdirSync(folder)]).toEqual(["a,1", ["keys.csv"]]);
 });
 
 test("an empty export with --allow-empty keeps no copy", async () => {

@@ -226,14 +226,14 @@ test.each([
   }),
 );
 
-test("an export leaves out private keys, and counts them on standard error", () =>
+test("an export that meets private keys needs the choice to include or skip them", () =>
   atSite(async (site, folder) => {
     const raft = await newGroup(site, "shop");
     await raft.put("site/title", "Hello");
     await raft.once("site/reset-link", () => "code=81");
     const line = `--group shop export ${folder}/f.ndjson --prefix site/`;
-    expect(await site.raftctl(`${line} --skip-private`)).not.toContain("private key");
-    expect(await site.raftctl(line)).toContain("leaves out 1 private key");
+    await site.raftctl(`${line} --skip-private`);
+    await expect(site.raftctl(line)).rejects.toThrow(/--with-private.*--skip-private/);
     expect(readFileSync(`${folder}/f.ndjson`, "utf8")).toBe('{"key":"site/title","value":"Hello"}\n');
   }));
 

@@ -1,9 +1,9 @@
 /**
  * `export`: writes keys to a file.
  *
- * Unlike a backup, the file is meant for other programs and for `import`, and has no revisions or checksum. It leaves
- * out the private keys below `_raft/` unless they are asked for. They hold the results of an application's calls, which
- * must not end up in a file that is published.
+ * Unlike a backup, the file is meant for other programs and for `import`, and has no revisions or checksum. The private
+ * keys below `_raft/` hold the results of an application's calls. A published file must not have them, and a move must
+ * not lose them, so an export that meets one needs the user's choice.
  */
 
 import { type Command, Option } from "commander";
@@ -49,7 +49,7 @@ export function addExportCommand(program: Command): void {
       "--with-private",
       "include private keys: results of once, receipts of transactions, and counts of rate limits",
     )
-    .option("--skip-private", "leave them out without a note")
+    .option("--skip-private", "leave them out")
     .option("--revision <number>", "the state at this revision", parseCount)
     .option("-y, --yes", "with a file: do not ask")
     .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy");
@@ -80,7 +80,6 @@ async function exportTo(
   }
   let keys = 0;
   let unknown = 0;
-  let leftOut = 0;
   const hasPrivate = flags.skipPrivate !== true && (flags.withPrivate === true || isPrivate(toBytes(prefix)));
   // Whether the export has a key that begins with the prefix. If it has none, the user is asked before a file with keys
   // is replaced. The prefix's private keys do not count, because they remain after the prefix's own keys are deleted.
@@ -103,8 +102,12 @@ async function exportTo(
     yield writer.start;
     for await (const copy of copies()) {
       if (!hasPrivate && isPrivate(copy.keyBytes)) {
-        leftOut += 1;
-        continue;
+        if (flags.skipPrivate === true) continue;
+        throw new CliError(
+          `${connection.name} has private keys, which can hold the results of once and of transactions. ` +
+            "Add --with-private to move an application, or --skip-private for a file that others read.",
+          exitCode.usage,
+        );
       }
       if (copy.isRounded === true) {
         const message = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
@@ -128,11 +131,6 @@ async function exportTo(
   // etcd has neither groups nor receipts.
   if (prefix !== "" && first?.connection.group !== undefined && hasPrivate) {
     await warnOfReceipts(first, "export");
-  }
-  if (leftOut > 0 && flags.skipPrivate !== true) {
-    const advice =
-      "To move an application, add --with-private, or its calls of once and its transactions can run again.";
-    output.note(`The export leaves out ${plural(leftOut, "private key")}. ${advice}`, "yellow");
   }
   if (unknown > 0) {
     output.note(`${plural(unknown, "key")} without ttl_ms had a lease whose TTL is no longer known.`, "yellow");
