@@ -134,7 +134,8 @@ The node becomes the leader, and the others get its data one at a time. If the c
 interrupted, run it again. Replace a node that stays down.`,
   recover: `
 It skips a group whose majority responds, and never chooses a node without data. If it recovers a
-group but cannot add its voters, the exit code is 6.
+group but cannot add its voters, the exit code is 6. With --all-groups --yes, it only names the
+objects and state machines that need a recovery, also with exit code 6.
 ${allGroups}`,
 };
 

@@ -278,6 +278,20 @@ test.each([
   }, bindings),
 );
 
+test("recover --all-groups --yes recovers the store, and only names each object and state machine that needs it", () =>
+  inWorker(async (worker) => {
+    const groups = ["acme", "ROOM/acme", "BOOK/acme"];
+    for (const group of [...groups, "BOOK/well"]) await worker.write(group, "first");
+    await worker.sleep(5000);
+    for (const group of groups) for (const id of ["n1", "n2"]) worker.node(group, id).suspend();
+    const { code, text } = await worker.raftctl(undefined, "recover --all-groups --yes");
+    expect([code, text.match(/^\S+(?=: recovered from)/gm)]).toEqual([6, ["acme"]]);
+    const advised = [...text.matchAll(/Run `raftctl --group (\S+) recover`/g)].map(([, group]) => group!);
+    expect(advised.toSorted()).toEqual(["BOOK/acme", "ROOM/acme"]);
+    for (const group of advised) expect(await worker.raftctl(group, "recover --yes")).toMatchObject({ code: 0 });
+    expect(await worker.raftctl(undefined, "recover --all-groups --yes")).toMatchObject({ code: 0 });
+  }));
+
 test("after the loss of the registry's region, --all-groups names what it has left out, and a name still works", () =>
   inWorker(
     async (worker) => {

@@ -10,7 +10,7 @@
 import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../../client/index.ts";
 import { recoveryOf } from "../../../node/protocol/group-id.ts";
-import { commandFor } from "../../../group/base/group-name.ts";
+import { commandFor, isBoundName } from "../../../group/base/group-name.ts";
 import { withoutTerms } from "../own-words.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
@@ -63,7 +63,9 @@ export function addRecoverCommand(program: Command): void {
       }
       const context = contextOf(command);
       const { connection, output } = context;
-      const where = allGroups ? `each group without a majority at ${connection.settings.url}` : connection.name;
+      const where = allGroups
+        ? `each group, object and state machine without a majority at ${connection.settings.url}`
+        : connection.name;
       const question = `This drops all nodes but ${node ?? "one"} from ${where}, and can lose committed writes.`;
       if (!dryRun) await confirm(question, yes);
       if (node === undefined || allGroups || dryRun || add !== undefined) {
@@ -71,6 +73,7 @@ export function addRecoverCommand(program: Command): void {
         await forEachKindOfGroup(command, async (own) => {
           const state = await lookForMajority(own);
           isKnown ||= state.nodes.some(({ id }) => id === node);
+          if (allGroups && yes === true && !dryRun) refuseUnasked(own, state);
           await recoverGroup(own, state, node, flags);
         });
         if (node !== undefined && !isKnown) throw unknownNode(command, node);
@@ -82,6 +85,16 @@ export function addRecoverCommand(program: Command): void {
       const advice = `${warning}\n${commandFor(connection.group, "members add ID")} adds nodes.`;
       if (!output.isJson) output.note(advice.trim(), "yellow");
     });
+}
+
+/**
+ * Throws for an object or a state machine that needs a recovery. A script that recovers the store has not accepted the
+ * loss of their writes, which can't be undone.
+ */
+function refuseUnasked({ connection: { group } }: Context, state: GroupState): void {
+  if (!isBoundName(group ?? "") || survivorsOf(state) === null) return;
+  const cause = "It has no majority, but --yes covers only the groups of the store.";
+  throw new CliError(`${cause} Run ${commandFor(group, "recover")}, or omit --yes and confirm.`, exitCode.usage);
 }
 
 /**
