@@ -9,7 +9,7 @@ const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
 const raft = connect("http://localhost:8787", { fetch });
 
-test("a list continues in the direction of its cursor, unless it gets `reverse`", async () => {
+test("the cursor of a reverse list needs `reverse`, to continue or to turn back", async () => {
   const orders = raft.collection("orders/", z.number(), { keyType: "number" });
   for (const id of [1, 2, 3]) await orders.put(id, id);
   const secondPage = async (first: { reverse?: boolean }, second: { reverse?: boolean }) => {
@@ -20,7 +20,7 @@ test("a list continues in the direction of its cursor, unless it gets `reverse`"
   expect(await secondPage({ reverse: true }, { reverse: false })).toEqual([3]);
   expect(await secondPage({}, {})).toEqual([3]);
   expect(await secondPage({}, { reverse: true })).toEqual([1]);
-  expect(await secondPage({ reverse: true }, {})).toEqual([1]);
+  await expect(secondPage({ reverse: true }, {})).rejects.toThrow("set reverse to true to continue, or to false");
 });
 
 const fieldsOf = (write: Promise<unknown>): Promise<unknown> =>

@@ -180,7 +180,7 @@ export interface ListOptions extends ReadOptions {
   readonly pageSize?: number;
   /** The size of a single page that you await. A loop refuses it: use `maxEntries` for a total, or `pageSize`. */
   readonly limit?: number;
-  /** The `cursor` of the previous page. The list continues in its direction, unless you pass `reverse`. */
+  /** The `cursor` of the previous page. That of a reverse list needs `reverse` again. */
   readonly cursor?: string | null;
   /**
    * Reads the store as it was at this revision. To get all pages from one state, pass the first page's `revision` with

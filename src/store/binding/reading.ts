@@ -6,7 +6,7 @@
  */
 
 import { type Fields, noSurrogates } from "../http/body/json-fields.ts";
-import { cursorRule, decodeListCursor, encodeListCursor } from "../http/parameters.ts";
+import { decodeListCursor, encodeListCursor } from "../http/parameters.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { ReadOptions as StoreReadOptions, StoreClient } from "../service/store.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../model/limits.ts";
@@ -86,8 +86,9 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
   };
   const size = pageSizeIn(fields);
   const chosen = fields.has("reverse") ? fields.flag("reverse") : undefined;
-  const { after, reverse } =
-    decodeListCursor(fields.text("cursor") ?? "", chosen) ?? fields.refuse("cursor", cursorRule);
+  const { after, reverse } = decodeListCursor(fields.text("cursor") ?? "", chosen, (rule) =>
+    fields.refuse("cursor", rule),
+  );
   const { items, commonPrefixes, next, revision } = await store.query(
     "list",
     {

@@ -149,17 +149,22 @@ export function encodeListCursor(key: Uint8Array | null, reverse: boolean): stri
 }
 
 /**
- * Where a list of keys continues. Undefined if the text is not a cursor, and empty text means the first page.
+ * Where a list of keys continues. Empty text means the first page.
  *
- * @param reverse the caller's choice, which overrides the direction of the cursor
+ * @param reverse the caller's choice. A reverse cursor needs it, because the caller may mean to turn back
  */
 export function decodeListCursor(
   text: string,
   reverse: boolean | undefined,
-): { readonly after: Uint8Array | null; readonly reverse: boolean } | undefined {
+  refuse: (rule: string) => never,
+): { readonly after: Uint8Array | null; readonly reverse: boolean } {
   const wasReverse = text.endsWith(reverseSuffix);
   const after = text === "" ? null : decodeCursor(wasReverse ? text.slice(0, -reverseSuffix.length) : text);
-  return after === undefined ? undefined : { after, reverse: reverse ?? wasReverse };
+  if (after === undefined) return refuse(cursorRule);
+  if (wasReverse && reverse === undefined) {
+    return refuse("is from a reverse list, so set reverse to true to continue, or to false to turn back");
+  }
+  return { after, reverse: reverse ?? false };
 }
 
 /** The last key of the previous page, from the parameter `cursor`. Null for the first page, as for an empty cursor. */

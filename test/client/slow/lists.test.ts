@@ -197,7 +197,7 @@ test("a reverse loop sends only cursors that a Worker of 0.9.0 accepts", async (
   for (const key of ["a", "b", "c"]) await raft.put(key, "");
   const { cursor } = await raft.list({ reverse: true, pageSize: 1 });
   urls.length = 0;
-  expect(await collect(raft.list({ cursor, pageSize: 1 }))).toMatchObject([{ key: "b" }, { key: "a" }]);
+  expect(await collect(raft.list({ cursor, reverse: true, pageSize: 1 }))).toMatchObject([{ key: "b" }, { key: "a" }]);
   expect(urls.map(({ searchParams }) => [searchParams.get("cursor"), searchParams.get("reverse")])).toEqual([
     ["AWM", "true"],
     ["AWI", "true"],

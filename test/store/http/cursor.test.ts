@@ -15,12 +15,14 @@ test("a cursor encodes a key in characters that are safe in URLs", () => {
   );
 });
 
-test("the cursor of a list has its direction, and the decoder of 0.9.0 refuses that of a reverse list", () => {
+test("the cursor of a reverse list is refused without a direction, and by the decoder of 0.9.0", () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), fc.boolean(), (after, reverse) => {
       const cursor = encodeListCursor(after, reverse) ?? "";
-      expect(decodeListCursor(cursor, undefined)).toEqual({ after, reverse });
-      expect(decodeListCursor(cursor, !reverse)).toEqual({ after, reverse: !reverse });
+      const decode = (chosen?: boolean): unknown => decodeListCursor(cursor, chosen, (rule) => rule as never);
+      const refusal: unknown = expect.stringContaining("set reverse to true");
+      expect(decode()).toEqual(reverse ? refusal : { after, reverse });
+      for (const chosen of [true, false]) expect(decode(chosen)).toEqual({ after, reverse: chosen });
       expect(decodeCursor(cursor)).toEqual(reverse ? undefined : after);
       expect(encodeURIComponent(cursor)).toBe(cursor);
     }),

@@ -135,10 +135,12 @@ describe("a list", () => {
     }
   });
 
-  test("keeps the direction of a cursor that has one, as those of the client and the binding do", async () => {
+  test("needs a direction for a reverse cursor of the client or the binding", async () => {
     const client = await filled("a", "b", "c", "d");
-    const { items, cursor } = await list(client, "limit=1&cursor=AWQ.r");
-    expect([items.map(({ key }) => key), await listedKeys(client, `cursor=${cursor}`)]).toEqual([["c"], ["b", "a"]]);
+    const { items, cursor } = await list(client, "limit=1&reverse=true&cursor=AWQ.r");
+    expect(items.map(({ key }) => key)).toEqual(["c"]);
+    expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["b", "a"]);
+    expect(await (await client.send("GET", `/v1/kv?cursor=${cursor}`)).text()).toContain("set reverse to true");
   });
 
   test("groups keys with a delimiter after the prefix into common prefixes", async () => {

@@ -246,7 +246,7 @@ async function listKeys(wanted: GroupRequest): Promise<Response> {
   const withMetadata = parameters.flag("metadata");
   const chosen = parameters.has("reverse") ? parameters.flag("reverse") : undefined;
   const cursor = parameters.text("cursor") ?? "";
-  const { after, reverse } = decodeListCursor(cursor, chosen) ?? refuseParameter("cursor", cursorRule);
+  const { after, reverse } = decodeListCursor(cursor, chosen, (rule) => refuseParameter("cursor", rule));
   const query = {
     kind: "list",
     prefix: parameters.bound("prefix") ?? new Uint8Array(0),
