@@ -81,7 +81,9 @@ export class UnawaitedWork {
 
   throwIfRejected(): void {
     for (const cause of this.rejections?.values() ?? []) {
-      throw new Error(`Work that it does not await has failed: ${thrownText(cause)}`, { cause });
+      throw new Error(`Work that it does not await has failed, so await it or catch its error: ${thrownText(cause)}`, {
+        cause,
+      });
     }
   }
 

@@ -138,6 +138,15 @@ test("a refusal after an attempt without an answer leaves the outcome open", asy
   expect(await errorOf(other.increment("n"))).toMatchObject({ code: "not_a_number", ambiguous: false });
 });
 
+test("a host without a scheme that serves only HTTP gets an error that names the scheme", async () => {
+  const plain = () =>
+    Promise.reject(new TypeError("fetch failed", { cause: { code: "ERR_SSL_WRONG_VERSION_NUMBER" } }));
+  const raft = clientOf([plain], { attempts: 1, url: "store.test:8080" });
+  await expect(raft.get("a")).rejects.toThrow(
+    "https://store.test:8080 could not be reached. Without TLS, write http://.",
+  );
+});
+
 test("without a server the error says so, and nothing has happened", async () => {
   const raft = clientOf([refused, refused], { attempts: 2, url: "http://127.0.0.1:4/" });
   expect(await errorOf(raft.put("a", "1"))).toMatchObject({

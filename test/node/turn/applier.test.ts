@@ -53,6 +53,6 @@ test("rules that a machine does not know stop it, unless it copes with them", ()
     const applier = new Applier(host, { raft: { options: {} } } as unknown as ApplierDriver);
     return applier.apply([{ index: 1, term: 1, kind: "command", data: new Uint8Array(1), timeMs: 0, rules: 7 }]);
   };
-  expect(() => apply({})).toThrow("the log needs a newer state machine");
+  expect(() => apply({})).toThrow("the log needs a newer state machine, with higher rules or knownRules");
   expect(apply({ needsRules: false })).toHaveProperty("size", 1);
 });
