@@ -1,7 +1,7 @@
 /**
  * Adds the routes of a local cluster to a Worker: those of the console's live page, and those of tests.
  *
- * The routes are below `/_durable-raft/`, and below the earlier `/live/`. Any other request goes to the application.
+ * The routes are below `/_durable-raft/`. Any other request goes to the application.
  */
 
 import { isFromFirstAdmin } from "../../../store/http/auth/auth.ts";
