@@ -334,6 +334,15 @@ test("keys and options of other types are converted or refused as in a plain obj
       ),
       () => loose.delete(10),
       () => loose.delete([true, 8]),
+      ...["4", 4, true, null].flatMap((given) => [
+        () => loose.list(given),
+        () => [...kv.list(given)],
+        () => loose.get("42", given),
+        () => loose.put("other", 1, given),
+        () => loose.put({ another: 1 }, given),
+        () => loose.delete("42", given),
+        () => loose.delete(["7"], given),
+      ]),
       () => loose.list(null),
     ];
     const outcomes: unknown[] = [];

@@ -98,10 +98,18 @@ export function classStorage(
     },
     transaction: (work: (transaction: object) => unknown) => transact(sql, present, work, committed),
     sync: () => Promise.resolve().then(committed),
-    get: (keys: unknown) => promise(Array.isArray(keys) ? getAll(keys.map(textOf)) : kv.get(keys)),
-    put: (keys: unknown, value?: unknown) => promise(put(entriesOf(keys, value))),
-    delete: (keys: unknown) =>
-      promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
+    get: (keys: unknown, options?: unknown) => {
+      requireOptions(options, "get() takes one key, or an array of keys.");
+      return promise(Array.isArray(keys) ? getAll(keys.map(textOf)) : kv.get(keys));
+    },
+    put: (keys: unknown, value?: unknown, options?: unknown) => {
+      requireOptions(options, "put() takes one key and its value, or an object of keys and values.");
+      return promise(put(entriesOf(keys, value)));
+    },
+    delete: (keys: unknown, options?: unknown) => {
+      requireOptions(options, "delete() takes one key, or an array of keys.");
+      return promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys));
+    },
     list: (options?: ListOptions) => promise(new Map(kv.list(options))),
     getAlarm: () => {
       const { schedules } = reading();
@@ -183,13 +191,17 @@ function entriesOf(keys: unknown, value: unknown): readonly (readonly [string, u
     if (value === undefined) throw new TypeError("put() called with undefined value.");
     return [[textOf(keys), value]];
   }
-  if (value !== undefined && typeof value !== "object") {
-    throw new TypeError("put() takes a key and its value, or an object of keys and values. An object is not a key.");
-  }
+  requireOptions(value, "put() takes a key and its value, or an object of keys and values. An object is not a key.");
   return Object.entries(keys as object).filter(([, one]) => one !== undefined);
 }
 
+/** Refuses a key, a prefix or a number in the place of the options, where it would have no effect. */
+function requireOptions(options: unknown, usage: string): void {
+  if (options !== undefined && typeof options !== "object") throw new TypeError(usage);
+}
+
 function rangeOf(options: ListOptions = null): KeyRange {
+  requireOptions(options, "list() takes an object of options, such as { prefix }.");
   const { start, startAfter, end, prefix = "", reverse, limit } = options ?? {};
   if (start !== undefined && startAfter !== undefined) {
     throw new TypeError("list() cannot be called with both start and startAfter values.");
