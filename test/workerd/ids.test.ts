@@ -41,3 +41,17 @@ test("the id that an object has brought along equals that of its old class", () 
   const id = idWithText(String(old), [NOTES, OLD_NOTES], "a");
   expect([id.name, String(id), ...compare(id, old)]).toEqual(["a", String(old), true, true]);
 });
+
+test("the text of an id is not taken for a name", async () => {
+  const moving = notes.movingFrom(OLD_NOTES);
+  for (const binding of [NOTES, OLD_NOTES]) {
+    for (const text of [binding.idFromName("ada"), binding.newUniqueId()].map(String)) {
+      if (binding === NOTES) expect(() => notes.get(text)).toThrow("idFromString()");
+      expect(() => moving.get(text)).toThrow("idFromString()");
+      await expect(async () => await moving.move(text)).rejects.toThrow("idFromString()");
+      expect([notes.getByName(text).name, moving.getByName(text).name]).toEqual([text, text]);
+    }
+  }
+  // Neither a hash nor the id of another class is an id of this one. The text of our unique id is its name.
+  for (const name of ["a".repeat(64), String(OLD_NOTES.newUniqueId()), String(notes.newUniqueId())]) notes.get(name);
+});

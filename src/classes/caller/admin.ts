@@ -39,9 +39,10 @@ export interface ObjectAdmin extends CommonAdmin {
   restoreFrom(bucket: R2Bucket, key: string, options?: ObjectRestoreChoice): Promise<void>;
 }
 
-export function adminOf(using: UsingTarget, name?: string): ObjectAdmin {
+/** @param usingData like `using`, but first moves an object whose data is still in its plain class, or refuses */
+export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: string): ObjectAdmin {
   const restore = (source: ExportSource, options?: ObjectRestoreChoice): Promise<void> =>
-    using(async (target) => {
+    usingData(async (target) => {
       const { effects, ...others } = { ...options };
       const [unknown] = Object.keys(others);
       if (unknown !== undefined) throw new ApiError("invalid_parameter", `Unknown option \`${unknown}\`. Use effects.`);
@@ -49,9 +50,9 @@ export function adminOf(using: UsingTarget, name?: string): ObjectAdmin {
     });
   return {
     ...commonAdminOf(using, classProbe()),
-    export: () => using(exportObject),
-    exportStream: () => using((target) => exportStream(target)),
-    exportTo: (bucket, key) => using((target) => putStream(bucket, key, () => exportStream(target))),
+    export: () => usingData(exportObject),
+    exportStream: () => usingData((target) => exportStream(target)),
+    exportTo: (bucket, key) => usingData((target) => putStream(bucket, key, () => exportStream(target))),
     restore,
     restoreFrom: (bucket, key, options) => restore(() => getStream(bucket, key), options),
     delete: () => using((target) => eraseUnlisted(clientOf(target), target).then(() => registerDeletion(target))),

@@ -8,11 +8,14 @@
  * and a "sweep" is an explicit `move()`.
  */
 
+import { ignoring } from "../../group/base/errors.ts";
 import { logAccess } from "../../group/base/log.ts";
 import type { Target } from "../../group/base/target.ts";
 import { movingBack } from "../base/move-back.ts";
 import { forgetName, nameById, requireName } from "../calls/id-index.ts";
 import { real } from "../sandbox/deferred-calls.ts";
+import { requireNoFormerData } from "../transfer/former-object.ts";
+import { readBackupStatus } from "../transfer/registration.ts";
 import { type Absence, absenceIn, notHere } from "../transfer/residence.ts";
 
 export interface MoveOptions {
@@ -138,12 +141,27 @@ export function movingRoute(
         await withOld((old) => old.$move({ name, namespaceId: namespaceId(sides.to) })).catch(notMoved),
         toPlain,
       );
-    if (name !== undefined) return await sendTo(name, move);
+    if (name !== undefined) {
+      return await unlessAbsent(call.send(true, name), async ({ isUsed }) => {
+        if (!isUsed) await requireNoFormerData(sides.to, name);
+        return await move();
+      });
+    }
     return await sendTo(await nameById(call.target), () => {
       forgetName(call.target);
       return move();
     });
   };
+}
+
+/**
+ * Refuses an export or a restore as the object refuses a call with `mustHaveMoved`. While the plain object has the data, the export
+ * would be empty or outdated, and the restore would have no effect. A deleted object passes, because a restore creates it again.
+ */
+export async function requireData(target: Target): Promise<void> {
+  const status = await readBackupStatus(target).catch(ignoring("group_deleted"));
+  if (status === undefined || status.state === "present") return;
+  throw Object.assign(notHere(), { absence: { isUsed: false } satisfies Absence });
 }
 
 /**
@@ -177,6 +195,7 @@ export async function sweep(
   if (![undefined, "plain", "replicated"].includes(options?.keep)) {
     throw new TypeError('keep must be "plain" or "replicated".');
   }
+  if (name !== undefined && options?.keep === undefined) await requireNoFormerData(namespace, name);
   const move = async (): Promise<string | null> =>
     await open().$move({ ...options, name, namespaceId: namespaceId(namespace), isSweep: true });
   const destination = await move().catch((error: unknown) => {

@@ -47,7 +47,7 @@ export type ReplicaMethods<Class> = {
 };
 
 export interface Replicas<Class> {
-  /** The object of this name, which its first call creates. Any text is a name. */
+  /** The object of this name, which its first call creates. Any text is a name, except that of an id of this class. */
   get(name: string, options?: ReplicaOptions): Replica<Class>;
 }
 
@@ -142,6 +142,7 @@ export function replicas(namespace: object, env: object = workerEnv): object {
   };
   const idFromName = (name: unknown): DurableObjectId => indexedId(binding(), env, String(name));
   const get = (which: string | DurableObjectId, options?: ReplicaOptions): ReplicaConnections => {
+    refuseIdText(which, [binding()]);
     const [name, id] = typeof which === "string" ? [which] : [nameOf(which), which];
     const needsLookup = id !== undefined && id.name !== name && !isUnique(name);
     // No plain object can have an id from this `newUniqueId`.
@@ -185,6 +186,7 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     return name === text ? "replicated" : await sweep(namespace, locate(name).open, name, options);
   };
   const get = (which: string | DurableObjectId, options?: StubOptions): ReplicaConnections => {
+    refuseIdText(which, [old, namespace]);
     const { name, text } = locate(which);
     return stubOf(namespace, env, plainGroupOf(text) ?? groupOf(text), options, {
       name: text,
@@ -206,10 +208,19 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
       unrestricted(options?.jurisdiction, old.newUniqueId()),
     jurisdiction: (name?: string) => unrestricted(name, movingNamespace(namespace, old, env)),
     move: (which: string | DurableObjectId, options?: MoveOptions) => {
+      refuseIdText(which, [old, namespace]);
       const { name, text, open, isForeign } = locate(which);
       return afterCall(() => (isForeign ? moveForeign(text, options) : sweep(namespace, open, name, options)));
     },
   };
+}
+
+/** As a name, the text of an id would open a new, empty object. The platform signs its ids, so no other text passes for one. */
+function refuseIdText(which: unknown, namespaces: readonly DurableObjectNamespace[]): void {
+  if (typeof which !== "string" || which.length !== 64 || !namespaces.some((one) => isIdOf(one, which))) return;
+  throw new TypeError(
+    "This is the text of an id. Pass the result of idFromString(), or of idFromName() if the text is the object's name.",
+  );
 }
 
 function idFromText(text: string, namespace: DurableObjectNamespace): DurableObjectId {

@@ -12,6 +12,7 @@
 
 import { OpenTarget } from "../base/runtime.ts";
 import { keepAliveOf, waitUntil } from "../../support/platform/worker-runtime.ts";
+import type { UsingTarget } from "../../group/admin.ts";
 import { refuseObjectCall } from "../../group/base/maintenance.ts";
 import { checkedKey, repeatWithKey } from "../../group/client/call-keys.ts";
 import { callerOf } from "../../group/routing/transport/caller.ts";
@@ -35,7 +36,7 @@ import { classTarget } from "../calls/deployment.ts";
 import { joinFanOut } from "../calls/fan-out.ts";
 import { withFoundObject } from "../calls/id-index.ts";
 import { chooseNode, forward } from "./forward.ts";
-import { type Route, unlessAbsent } from "./moving.ts";
+import { requireData, type Route, unlessAbsent } from "./moving.ts";
 import { groupOf } from "../calls/object-names.ts";
 import { takesNoKey, writeWithKey } from "./keyed-call.ts";
 import { checkOptions, type ReplicaOptions } from "./options.ts";
@@ -85,7 +86,7 @@ interface StubTraits {
   readonly needsLookup?: boolean;
   /**
    * While a class moves from plain objects to replicated ones, chooses which of the two objects gets each call.
-   * `$admin` does not use it.
+   * `$admin` uses it only for exports and restores.
    */
   readonly route?: Route | undefined;
 }
@@ -189,7 +190,7 @@ export function stubOf(
   const using = <Result>(
     work: (target: Target, attempt: Attempt) => Promise<Result>,
     argumentBytes = 0,
-    onPlain?: (plain: object) => Promise<Result>,
+    onPlain?: ((plain: object) => Promise<Result>) | "refuse",
     isAdmin = false,
     plainCall?: PlainCall,
   ): Promise<Result> => {
@@ -221,6 +222,8 @@ export function stubOf(
             reach(chosen, name, (to) => work(to, { isLeft: limit !== undefined, mustHaveMoved, letNextGo, turn }));
           if (route === undefined || onPlain === undefined) return send(false);
           const toPlain = (plain: object): Promise<Result> => {
+            // The replicated object may still have the data, as before a move back. Otherwise it refuses again.
+            if (onPlain === "refuse") return send(true);
             if (key !== null) return Promise.reject(takesNoKey("An object that its plain class serves"));
             letNextGo();
             return onPlain(plain);
@@ -343,8 +346,14 @@ export function stubOf(
     const plainCall = sent.isBare && !isLibraryMethod(name) ? { method: name, args: sent.args } : undefined;
     return using(work, sent.args.length, (plain) => sent.sendToPlain(plain), false, plainCall);
   };
+  const usingGroup: UsingTarget = (work) => using(work, 0, undefined, true);
+  const usingData: UsingTarget = (work) => {
+    const checked = (target: Target, { mustHaveMoved }: Attempt): ReturnType<typeof work> =>
+      mustHaveMoved ? requireData(target).then(() => work(target)) : work(target);
+    return using(checked, 0, "refuse", true);
+  };
   const fields: PropertyDescriptorMap = {
-    $admin: { get: () => adminOf((work) => using(work, 0, undefined, true), objectName), configurable: true },
+    $admin: { get: () => adminOf(usingGroup, usingData, objectName), configurable: true },
     [sendCommand]: { value: invoke },
     ...(objectId !== undefined && Object.getOwnPropertyDescriptors({ id: objectId, name: objectId.name })),
   };

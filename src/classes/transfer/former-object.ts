@@ -33,10 +33,21 @@ const remedy =
 export function formerObjectOf(group: string, namespace: DurableObjectNamespace): ReplicatedClass["former"] {
   if (isIndexGroup(group) || isRehearsalGroup(group) || isUnique(group)) return undefined;
   const requireEmpty = async (name: string): Promise<void> => {
-    if (nodeName.test(name) || !(await visit(namespace, name))) return;
-    throw new Error(`This replicated object would start empty, but the plain object of its name has data. ${remedy}`);
+    if (!nodeName.test(name) && (await visit(namespace, name))) throw hidesData();
   };
   return { name: plainGroupOf(group), requireEmpty };
+}
+
+/**
+ * Call it before a move to a new replicated object. If the user has given `movable` the new class name, an empty object
+ * would move in, and hide the data under the old name. A failed visit is ignored, so that the plain objects keep serving.
+ */
+export async function requireNoFormerData(namespace: DurableObjectNamespace, name: string): Promise<void> {
+  if (!nodeName.test(name) && (await visit(namespace, name).catch(() => false))) throw hidesData();
+}
+
+function hidesData(): Error {
+  return new Error(`This replicated object would start empty, but the plain object of its name has data. ${remedy}`);
 }
 
 /** Returns whether the plain object has data. */

@@ -9,7 +9,7 @@ import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 
 const source = `import { DurableObject, env } from "cloudflare:workers";
-  import { Replicated, replicas, replicate } from ${JSON.stringify(join(import.meta.dirname, "../../../src/index.ts"))};
+  import { movable, Replicated, replicas, replicate } from ${JSON.stringify(join(import.meta.dirname, "../../../src/index.ts"))};
   const add = ({ kv }) => (kv.put("sum", (kv.get("sum") ?? 0) + 1), kv.get("sum"));
   class Plain extends DurableObject {
     add() { return add(this.ctx.storage); }
@@ -40,9 +40,12 @@ const source = `import { DurableObject, env } from "cloudflare:workers";
       super(ctx, env);
     }
   }
+  export class OldCart extends movable(Plain, { to: "MOVED_CART" }) {}
   export default { async fetch(request) {
-    const [name, method] = await request.json();
-    const stub = env.KIND === "plain" ? env.CART.getByName(name) : replicas(env.CART).getByName(name, { timeoutMs: 30000 });
+    const [name, method, isMoving] = await request.json();
+    const carts = isMoving ? replicas(env.CART).movingFrom(env.OLD_CART) : replicas(env.CART);
+    if (method === "move") return Response.json(await carts.move(name).catch(String));
+    const stub = env.KIND === "plain" ? env.CART.getByName(name) : carts.getByName(name, { timeoutMs: 30000 });
     const result = method === "fetch" ? stub.fetch("http://cart/").then((response) => response.json()) : stub[method]();
     return Response.json((await result.catch(String)) ?? null);
   } };`;
@@ -56,7 +59,9 @@ test.each(["own", "wrapped"])("a new object starts only if its plain object has 
   const deploy = async (KIND: string, SILENT: string, calls: readonly (readonly string[])[]): Promise<unknown[]> => {
     const { compatibilityDate, compatibilityFlags } = readDeployment();
     const variables = withCalmTiming({ RAFT_PROFILE: "laptop", KIND, SILENT });
-    const worker = { name: "app", entry, compatibilityDate, compatibilityFlags, variables, objects: { CART: "Cart" } };
+    // With a second binding as the target of the move, calls without `movingFrom` still reach the nodes.
+    const objects = { CART: "Cart", MOVED_CART: "Cart", OLD_CART: "OldCart" };
+    const worker = { name: "app", entry, compatibilityDate, compatibilityFlags, variables, objects };
     const miniflare = await startWorkers([worker], { statePath: join(folder, "state") });
     try {
       const [url, results] = [await miniflare.unsafeGetDirectURL("app"), [] as unknown[]];
@@ -76,6 +81,10 @@ test.each(["own", "wrapped"])("a new object starts only if its plain object has 
 
   await deploy("plain", "", [...each(used), ["row", "row"], ["alarm", "wake"], ["table", "table"]]);
   const hidden = [...each([...used, ...used, "row", "alarm"]), ...each(used, "fetch")];
+  // The user has given `movable` the new name, and the replicated class the old one.
+  hidden.push(
+    ...["add", "fetch", "move"].flatMap((method) => ["ada", "/pricing"].map((name) => [name, method, "moving"])),
+  );
   const fresh = [...each([...unused, "table"]), ["/new", "fetch"]];
   expect(await deploy(kind, "silent", [...hidden, ...fresh, ["silent", "add"]])).toEqual([
     ...hidden.map(() => remedy),
