@@ -26,7 +26,7 @@ import { leftBehind } from "../health/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.ts";
 import { defaultTimeoutMs, type Target, within } from "../../group/base/target.ts";
 import { getStream } from "../../group/backups/export-bucket.ts";
-import { hasStore } from "../../support/settings/env.ts";
+import { runsStore } from "../lookup/bindings.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
 import { groupOf, isHashedName, plainGroupOf } from "../../classes/calls/object-names.ts";
@@ -93,7 +93,7 @@ async function showClasses(call: RouteCall): Promise<Response> {
     classes.push({ class: one.name, planned: plansClass(env, one.name), last_run: run, left_behind: left });
   }
   const body = {
-    has_store: hasStore(env),
+    has_store: await runsStore(env),
     has_bucket: env.RAFT_BACKUPS !== undefined,
     maintenance: maintenanceOf(env),
     classes,

@@ -20,6 +20,7 @@ function respond(url: string, { method = "GET", body }: RequestInit): Response {
     const [group, cursor] = searchParams.has("cursor") ? ["b", null] : ["a", "next"];
     return Response.json({ groups: [{ group }], cursor });
   }
+  if (pathname === "/v1/objects") return Response.json({ has_store: true, classes: [] });
   if (pathname === "/v1/deployment/groups") return Response.json({ groups: [], next: null, missing: [] });
   const group = /^\/v1\/groups\/([^/]+)/.exec(pathname)?.[1] ?? "default";
   const nodes = ["n1", "n2", "n3"].map((id, at) => {

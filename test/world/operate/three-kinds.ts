@@ -76,6 +76,8 @@ export interface Outcome {
 }
 
 export class ThreeKinds extends World {
+  /** Whether `RAFT_NODE` has the state machine in place of the store, as 0.9.0 required. */
+  hasMachineAsStore = false;
   readonly #bindings: readonly Binding[];
   readonly #actor = new Actor(this.nameIsolate("@weur"));
   readonly #application: Record<Binding, never>;
@@ -111,6 +113,7 @@ export class ThreeKinds extends World {
     const [env, name] = [this.#application, group.slice(5)];
     if (group.startsWith("ROOM/")) await this.#request(() => replicas<Room>(env.ROOM, env).get(name).say(text));
     else if (group.startsWith("BOOK/")) await this.#request(() => raftGroup(env.BOOK, name, { env }).propose(text));
+    else if (this.hasMachineAsStore) await this.#request(() => raftGroup(env.RAFT_NODE, group, { env }).propose(text));
     else {
       const { status, text: body } = await this.ask("weur", "PUT", `groups/${group}/kv/${text}`, { body: text });
       if (status >= 300) throw new Error(body);
@@ -161,7 +164,8 @@ export class ThreeKinds extends World {
 
   protected override create(key: string): StoredObject {
     const object = super.create(key);
-    const nodeClass = new Proxy(classes[(/^(\w+):/.exec(key)?.[1] ?? "RAFT_NODE") as Binding], {
+    const binding = (/^(\w+):/.exec(key)?.[1] ?? (this.hasMachineAsStore ? "BOOK" : "RAFT_NODE")) as Binding;
+    const nodeClass = new Proxy(classes[binding], {
       construct: (Class, [ctx, env]: [DurableObjectState, Env]) =>
         new Class(Object.assign(ctx, { id: idOf(key) }), env),
     });

@@ -4,7 +4,7 @@ import type { CallOptions } from "../../transport/http.ts";
 import type { GroupState, Health } from "./health.ts";
 
 export interface ObjectClasses {
-  /** False in a Worker that has only replicated classes. */
+  /** False in a Worker that has only replicated classes or state machines. */
   readonly has_store: boolean;
   /** Without the bucket `RAFT_BACKUPS`, objects are neither listed nor backed up. */
   readonly has_bucket: boolean;

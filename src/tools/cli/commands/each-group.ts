@@ -6,7 +6,7 @@
  */
 
 import type { Command } from "commander";
-import { RaftError } from "../../../client/index.ts";
+import { type ObjectClasses, RaftError } from "../../../client/index.ts";
 import { isBoundName } from "../../../group/base/group-name.ts";
 import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
@@ -65,7 +65,9 @@ export async function forEachGroup(
   const context = contextOf(command);
   if (allGroups !== true) return await showElapsed(command.name(), work(context));
   const failures: number[] = [];
-  let hasStore = true as boolean;
+  // If this fails, the store's groups still get their turn, and `listBoundGroups` reports the failure.
+  const classes = kinds === "all" ? context.connection.administer((admin) => admin.listClasses()) : undefined;
+  const hasStore = (await classes?.catch(() => undefined))?.has_store !== false;
   const attempt = async (group: string): Promise<void> => {
     const own = contextOf(command, group);
     await work(own).catch((error: unknown) => {
@@ -73,15 +75,14 @@ export async function forEachGroup(
       const isMissing = error instanceof CliError && error.exitCode === exitCode.unavailable;
       if (group === systemGroup && (isMissing || exitCodeOf(error) === exitCode.denied)) throw error;
       const code = error instanceof RaftError ? error.code : undefined;
-      if (kinds === "all" && group === systemGroup && code === "not_found") hasStore = false;
-      else if (isBoundName(group) && code === "group_deleted") reportWarning(own, "It was deleted.");
+      if (isBoundName(group) && code === "group_deleted") reportWarning(own, "It was deleted.");
       else failures.push(reportFailure(own, error));
     });
   };
-  await showElapsed(systemGroup, attempt(systemGroup));
+  if (hasStore) await showElapsed(systemGroup, attempt(systemGroup));
   const ofStore = hasStore ? await listGroups(context) : [];
   await inLanes(ofStore, attempt);
-  const { others = [], gap } = kinds === "all" ? await listBoundGroups(context) : {};
+  const { others = [], gap } = classes === undefined ? {} : await listBoundGroups(context, classes);
   await inLanes(others, attempt);
   const [code] = failures;
   const count = Number(hasStore) + ofStore.length + others.length;
@@ -174,20 +175,35 @@ export async function listGroups({ connection }: Context): Promise<string[]> {
   return [...groups];
 }
 
-/** Returns the objects and state machines, and what the list may lack. */
-async function listBoundGroups({ connection }: Context): Promise<{ others: string[]; gap?: string }> {
-  const [others, missing] = [[] as string[], new Set<string>()];
+/**
+ * Returns the objects and state machines, and what the list may lack. A registry learns of a group only at its next use, so
+ * an idle one can be in the bucket alone.
+ */
+async function listBoundGroups(
+  { connection }: Context,
+  classes: Promise<ObjectClasses>,
+): Promise<{ others: string[]; gap?: string }> {
+  const [names, missing] = [new Set<string>(), new Set<string>()];
   try {
     for (let after: string | null | undefined; after !== null;) {
       const options = { after, limit: 1000 };
       const page = await connection.administer((admin) => admin.listRegisteredGroups(options));
-      others.push(...page.groups.map(({ group }) => group).filter(isBoundName));
+      for (const { group } of page.groups) names.add(isBoundName(group) ? group : `RAFT_NODE/${group}`);
       for (const binding of page.missing) missing.add(binding);
       after = page.next;
     }
+    for (const { class: binding } of (await classes).classes) {
+      for (let after: string | null | undefined; after !== null;) {
+        const options = { after, limit: 1000 };
+        const page = await connection.administer((admin) => admin.listObjects(binding, options));
+        for (const { group, state } of page.objects) if (state === "present") names.add(`${binding}/${group}`);
+        after = page.next;
+      }
+    }
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
-    return { others, gap: `The objects and state machines can't be listed. ${messageOf(error)}` };
+    return { others: [...names], gap: `The objects and state machines can't be listed. ${messageOf(error)}` };
   }
+  const others = [...names];
   return missing.size === 0 ? { others } : { others, gap: `The groups of ${[...missing].join(", ")} can't be listed.` };
 }

@@ -169,7 +169,7 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
       output.note(`Version: ${health.version}. \`raftctl --group BINDING/NAME status\` prints the nodes of a group.`);
     } else noteLeftBehind(found?.classes ?? [], output);
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${messageOf(one)}`, colourOf(one));
-    const release = releaseMessage(health);
+    const release = found?.has_store === false ? undefined : releaseMessage(health);
     if (release !== undefined) output.note(release);
   }
   const down = health.groups.filter(({ available }) => !available).map(({ group }) => group);
