@@ -32,7 +32,7 @@ export interface WorldObserver {
 
 let present: WorldObserver | undefined;
 
-export const noWaiting = "a replicated method ends before anything else happens";
+const noWaiting = "it can't wait, so use this.schedule() or an alarm for later work";
 /** What code must not reach during a call, with what to use in its place. */
 const outside = {
   fetch: "call other services first, and pass their response as an argument",

@@ -110,7 +110,7 @@ describe("the same world", () => {
   test("lets nothing else in, and ends with the call", () => {
     expect(() => inSameWorld(moment, () => fetch("http://localhost"))).toThrow("can't be used in a replicated method");
     const [now, random] = [Date.now, Math.random];
-    expect(() => inSameWorld(moment, () => setTimeout(() => {}, 1))).toThrow("setTimeout()");
+    expect(() => inSameWorld(moment, () => setTimeout(() => {}, 1))).toThrow(/^setTimeout\(\).*this\.schedule\(\)/);
     expect([Date.now, Math.random]).toEqual([now, random]);
     expect(Date.now()).toBeGreaterThan(1_000_000);
   });
