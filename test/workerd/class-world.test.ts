@@ -336,7 +336,7 @@ test("keys and options of other types are converted or refused as in a plain obj
       () => loose.delete([true, 8]),
       ...["4", 4, true, null].flatMap((given) => [
         () => loose.list(given),
-        () => [...kv.list(given)],
+        () => [...(kv.list(given) as Iterable<unknown>)],
         () => loose.get("42", given),
         () => loose.put("other", 1, given),
         () => loose.put({ another: 1 }, given),

@@ -46,11 +46,13 @@ test("the text of an id is not taken for a name", async () => {
   const moving = notes.movingFrom(OLD_NOTES);
   for (const binding of [NOTES, OLD_NOTES]) {
     for (const text of [binding.idFromName("ada"), binding.newUniqueId()].map(String)) {
-      if (binding === NOTES) expect(() => notes.get(text)).toThrow("idFromString()");
       expect(() => moving.get(text)).toThrow("idFromString()");
       await expect(async () => await moving.move(text)).rejects.toThrow("idFromString()");
       expect([notes.getByName(text).name, moving.getByName(text).name]).toEqual([text, text]);
     }
+  }
+  for (const id of [NOTES.idFromName("ada"), NOTES.newUniqueId()]) {
+    expect(() => notes.get(String(id))).toThrow("idFromString()");
   }
   // Neither a hash nor the id of another class is an id of this one. The text of our unique id is its name.
   for (const name of ["a".repeat(64), String(OLD_NOTES.newUniqueId()), String(notes.newUniqueId())]) notes.get(name);

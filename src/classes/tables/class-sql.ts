@@ -290,7 +290,7 @@ export class ClassSql implements Sql {
     const { capture, changes } = this;
     compileChecks(this.sql, statement, bindings ?? []);
     if (changes !== "nothing") this.hasReplacing ||= replaces(tokens);
-    if (!this.isWrapped) bindings?.forEach(requireText);
+    if (!this.isWrapped) for (const [at, value] of (bindings ?? []).entries()) requireText(value, at);
     const values = (bindings ?? []).map(valueOf);
     const isFirstWrite = !this.pragmas.isUncommitted && (kind === "write" || kind === "define");
     const open = (chosen = text): SqlStorageCursor<Row> => {
@@ -514,7 +514,7 @@ function valueOf(value: unknown): Value {
 /** Refuses an object whose text has none of its content. A wrapped class stores that text, as a plain object does. */
 function requireText(value: unknown, at: number): void {
   if (typeof value !== "object") return;
-  if (Array.isArray(value)) return value.forEach((item) => requireText(item, at));
+  if (Array.isArray(value)) for (const item of value) requireText(item, at);
   const stored = valueOf(value);
   if (stored !== Object.prototype.toString.call(value)) return;
   const remedy =

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Target } from "../../../src/group/base/target.ts";
-import { type ConnectOptions, connectTo } from "../../../src/classes/sockets/connect.ts";
+import { connectTo } from "../../../src/classes/sockets/connect.ts";
 import { Messages } from "../../../src/classes/sockets/messages.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
@@ -79,7 +79,7 @@ test("a client has missed something after a recovery from a node that had no mes
 });
 
 const upgrade = new Request("https://room/", { headers: { upgrade: "websocket" } });
-const connect = (options: object) => connectTo({} as Target, upgrade, { topics: [], ...options } as ConnectOptions);
+const connect = (options: object) => connectTo({} as Target, upgrade, { topics: [], ...options });
 
 test("a message or a connection's value is refused if JSON would lose a part of it", async () => {
   const lost = fc.constantFrom<unknown>(new Set([1]), new Map(), Promise.resolve(1), Number.NaN, new ArrayBuffer(1));

@@ -4,10 +4,14 @@ import { expect, test } from "vitest";
 import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { inWorker, type ThreeKinds } from "./three-kinds.ts";
 
-async function expectReplaced(worker: ThreeKinds, groups: readonly string[]): Promise<void> {
+/** Replaces n3 in all groups, and returns those of `groups` that have its successor. */
+async function replaceIn(worker: ThreeKinds, groups: readonly string[]): Promise<string[]> {
   const outcome = await worker.raftctl(undefined, "members replace n3 --all-groups");
   expect(outcome).toEqual({ code: 0, text: expect.stringContaining(`in ${groups.length} groups`) as string });
-  for (const group of groups) expect((await worker.raftctl(group, "members")).text).toContain("n3.2-eeur");
+  const replaced: string[] = [];
+  for (const group of groups)
+    if ((await worker.raftctl(group, "members")).text.includes("n3.2-eeur")) replaced.push(group);
+  return replaced;
 }
 
 function inMachineWorker(scene: (worker: ThreeKinds) => Promise<void>, vars: object = {}): Promise<void> {
@@ -27,7 +31,10 @@ test.each([
   ["without", {}],
   ["with", planned()],
 ])("--all-groups replaces a node in each state machine of RAFT_NODE, %s a bucket", (_, vars) =>
-  inMachineWorker((worker) => expectReplaced(worker, ["RAFT_NODE/acme", "RAFT_NODE/other"]), vars),
+  inMachineWorker(async (worker) => {
+    const groups = ["RAFT_NODE/acme", "RAFT_NODE/other"];
+    expect(await replaceIn(worker, groups)).toEqual(groups);
+  }, vars),
 );
 
 test("backup --all-groups saves the state machines of RAFT_NODE, and looks for no store", () =>
@@ -56,7 +63,7 @@ test("--all-groups replaces a node in the objects that only the bucket lists", (
       worker.node("ROOM/used", "n1").crash();
       await worker.write("ROOM/used", "second");
       await worker.sleep(5000);
-      await expectReplaced(worker, groups);
+      expect(await replaceIn(worker, groups)).toEqual(groups);
     },
     ["ROOM"],
     { RAFT_BACKUPS: fakeBucket() },
