@@ -131,7 +131,6 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   });
   const merged = dryRun ? null : new Uint8Array(0);
   let isRaised: boolean;
-  let hasPrefix = false;
   try {
     // The first answer of a group ties the request to it, so that its writes can't reach a later group of the same
     // name. So this read comes before anything that may wait.
@@ -140,12 +139,12 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     if (part !== undefined) await importer.beginPart(part - 1);
     for await (const entries of dump.entries()) {
       first ??= entries[0];
-      hasPrefix ||= entries.some(({ prefixBytes }) => prefixBytes > 0);
       if (system === null && entries.some(({ source }) => source?.group === systemGroup)) {
         throw exposedRecords("invalid_body", target.group);
       }
       if (leaseTtlMs === null) refuseUnknownTtls(entries);
       if (prefix !== null) dump.requireOnePrefix();
+      if (parameters.text("prefix") === "") refuseEmptyPrefix(entries);
       await importer.add(system === null ? entries : await system.take(entries, merged));
     }
     await system?.settle(merged);
@@ -178,7 +177,6 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(!isRaised && { revision_raised: false }),
     ...lossesJson(losses.map((loss) => statementOf(loss))),
     ...(dump.warning !== undefined && { warning: dump.warning }),
-    ...(hasPrefix && parameters.text("prefix") === "" && { warning: emptyPrefix }),
     content,
     ...(dryRun && { dry_run: true }),
   };
@@ -227,10 +225,16 @@ function refuseUnknownTtls(entries: readonly DumpedEntry[]): void {
 }
 
 /**
- * The warning for `prefix=`. It may be meant to remove the prefix of the export, or come from a variable that was never
- * set.
+ * Throws if the keys are from the export of a prefix. `prefix=` may be meant to remove that prefix, or come from a
+ * variable that was never set. The keys would keep their names, and overwrite those that they were copied from.
  */
-const emptyPrefix = "prefix is empty, so the keys keep the prefix of their export.";
+function refuseEmptyPrefix(entries: readonly DumpedEntry[]): void {
+  if (entries.every(({ prefixBytes }) => prefixBytes === 0)) return;
+  throw new ApiError(
+    "invalid_parameter",
+    "prefix is empty. Give a prefix, or leave it out to keep that of the export.",
+  );
+}
 
 /** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
 const importBytes = 3 * 1024 * 1024;

@@ -12,12 +12,12 @@ test("a prefix with which a key would be too long is refused with the reason", a
   expect(error.message).toContain("2049 bytes with this prefix");
 });
 
-test("an empty prefix in place of that of an export keeps the names, with a warning", async () => {
+test("an empty prefix in place of that of an export is refused before it overwrites the source", async () => {
   const client = new BackupClient();
   await client.put("/v1/kv/shop/a", "old");
   const [part, whole] = [await client.export("?prefix=shop/"), await client.export()];
   await client.put("/v1/kv/shop/a", "new");
-  expect(await (await client.import(part, "?prefix=", {}, "default")).json()).toHaveProperty("warning");
-  expect(await client.pairs()).toEqual(["shop/a=old"]);
+  const { error } = await (await client.import(part, "?prefix=", {}, "default")).json<ErrorBody>();
+  expect([error.code, await client.pairs()]).toEqual(["invalid_parameter", ["shop/a=new"]]);
   expect(await client.imported(whole, "?prefix=")).toMatchObject({ created: 1 });
 });
