@@ -127,8 +127,7 @@ function wantedMomentOf(parameters: Parameters): WantedMoment {
   if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
   const timeMs = parseMomentMs(text);
   // Milliseconds have 13 digits. Microseconds, or a date such as 20300131180000, would select the newest state.
-  const otherUnit = parameters.firmFlag("exact") ? /^(?!\d{13}$)\d+$/ : /^\d{1,12}$/;
-  if (timeMs !== undefined && !otherUnit.test(text.trim())) return { timeMs };
+  if (timeMs !== undefined && !/^(?!\d{13}$)\d+$/.test(text.trim())) return { timeMs };
   const forms = "in RFC 3339, such as 2030-01-31T18:00:00Z, or in milliseconds since 1970";
   throw new ApiError("invalid_parameter", `time must be ${forms}.`);
 }

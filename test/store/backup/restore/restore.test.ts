@@ -456,7 +456,6 @@ test.each([
 test.each([
   ["/v1/restore?into=live", "/v1/groups/live/restore"],
   ["/v1/restore?into=live&dry_run=true", "/v1/groups/live/restore"],
-  ["/v1/groups/default/restore?into=live&time=20261227100000", "RFC 3339"],
 ])("exact does not guess the state that %s means", async (path, advice) => {
   const { client } = await backedUp();
   await client.put("/v1/groups/live/kv/mine", "1");
@@ -466,6 +465,19 @@ test.each([
   expect(await client.pairs("live")).toEqual(["mine=1"]);
   expect(await client.post(path)).toMatchObject({ from: "default" });
 });
+
+test.each(["1798365600", "20261227100000", "1798365600000000"])(
+  "a restore refuses the time %s, which is not in milliseconds",
+  async (time) => {
+    const { client } = await backedUp();
+    for (const exact of [false, true]) {
+      expect(await client.post(`/v1/groups/default/restore?into=live&time=${time}&exact=${exact}`)).toMatchObject({
+        error: { code: "invalid_parameter", message: expect.stringContaining("RFC 3339") as unknown },
+      });
+    }
+    expect(await client.pairs("live")).toEqual([]);
+  },
+);
 
 test("exact refuses a prefix that was meant to select keys", async () => {
   const { client } = await backedUp();
