@@ -55,7 +55,7 @@ export function addGroupCommand(program: Command): void {
     .alias("create")
     .description("create a group, or change its nodes and settings")
     .argument("<name>")
-    .option("--nodes <list>", "such as n1:weur,n2:weur,n3:eeur", parseNodes)
+    .option("--nodes <list>", "all its nodes, such as n1:weur,n2:weur,n3:eeur", parseNodes)
     .option("--keep <duration>", "how long to keep the history", parseRetention)
     .option("--keep-revisions <count>", "how much history to keep instead", parseCount)
     .option("--max-bytes <size>", "storage limit of each node, such as 500MiB", parseSize)
