@@ -1,4 +1,4 @@
-/** Converts the commands and queries of a user's program to bytes. */
+/** Converts the commands, queries and results of a user's program to bytes. */
 
 import { encodeText } from "../../support/bytes/records.ts";
 
@@ -13,4 +13,10 @@ export function bytesOf(given: unknown, what: string): Uint8Array {
 /** @param given what `timerCommand` has returned */
 export function timerBytes(given: unknown): Uint8Array | undefined {
   return given === undefined ? undefined : bytesOf(given, "command of timerCommand()");
+}
+
+/** @param given what `query` has returned */
+export function resultBytes(given: unknown): Uint8Array {
+  if (given instanceof Promise) throw new TypeError("query() must return its result, and can't be async.");
+  return bytesOf(given, "result of query()");
 }
