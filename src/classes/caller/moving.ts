@@ -195,7 +195,6 @@ export async function sweep(
   if (![undefined, "plain", "replicated"].includes(options?.keep)) {
     throw new TypeError('keep must be "plain" or "replicated".');
   }
-  if (name !== undefined && options?.keep === undefined) await requireNoFormerData(namespace, name);
   const move = async (): Promise<string | null> =>
     await open().$move({ ...options, name, namespaceId: namespaceId(namespace), isSweep: true });
   const destination = await move().catch((error: unknown) => {

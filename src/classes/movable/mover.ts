@@ -29,7 +29,7 @@ import { sendResidence } from "../transfer/page-calls.ts";
 import { copyToPlain } from "../transfer/plain-copy.ts";
 import { describeContent } from "../transfer/residence.ts";
 import type { Bindings, Home } from "./bindings.ts";
-import { hasData } from "../transfer/former-object.ts";
+import { hasData, requireNoFormerData } from "../transfer/former-object.ts";
 import { digestOfData } from "./plain-data.ts";
 import { PlainInstance } from "./plain-instance.ts";
 
@@ -221,7 +221,10 @@ export class Mover {
     if (request === undefined || this.movesBack) return;
     // Callers that have only the id then find the object without this one.
     if ((this.destination ?? name) !== id) await leaveName(await this.targetOf(id), this.destination ?? name);
-    if (this.destination === undefined) await this.moveIn(name, request.keep);
+    if (this.destination !== undefined) return;
+    // The caller of a sweep can't make this visit. With swapped bindings, it would reach the plain class's `fetch`.
+    if (request.isSweep === true && request.keep === undefined) await requireNoFormerData(this.namespace, name);
+    await this.moveIn(name, request.keep);
   }
 
   /** `moveTables` has not stored the class to which it moved the object. Any other one would serve it empty. */
