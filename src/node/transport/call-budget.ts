@@ -15,7 +15,8 @@
  * can need 10 s to notice that a voter has stopped hanging.
  */
 
-import { internalHeader } from "../protocol/calls.ts";
+import { internalHeader, objectName } from "../protocol/calls.ts";
+import { monitorObject } from "../protocol/monitor.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
@@ -28,6 +29,7 @@ const maxSilentCalls = 2;
  */
 const minOtherCalls = 2;
 const maxRemembered = 256;
+const monitorName = objectName(monitorObject.group, monitorObject.node);
 /**
  * The shortest time between two aborts of overdue calls to one peer. The aborted call may only have been slow, so its
  * repetition must get its whole time. This is the longest timeout of a call.
@@ -373,6 +375,14 @@ export class CallBudget {
     return this.peers.includes(callee) && (!this.responds(callee) || [...this.running.keys()].some(isLate));
   }
 
+  /** Whether a peer that is not silent yet has had a call for longer than a round trip around the world. */
+  private get hasLatePeer(): boolean {
+    return [...this.running].some(
+      ([{ callee, abort }, { startedMs }]) =>
+        abort !== undefined && this.responds(callee) && Date.now() - startedMs > this.patienceMs,
+    );
+  }
+
   private takeNext(): BudgetedCall | undefined {
     const ready = this.waiting.filter((call) => this.mayStart(call));
     const failure = (call: BudgetedCall): number =>
@@ -400,6 +410,8 @@ export class CallBudget {
     const mayCompete = isSpare || this.peers.length + minOtherCalls > maxCalls;
     const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
     if (call.abort === undefined) {
+      // The monitor may hang with a peer's region. Without a spare slot, each write would then wait for the one before.
+      if (call.callee === monitorName && spare <= 1 && this.hasLatePeer) return false;
       // A search for the leader asks silent peers too. If they took the last slot, the leader would seem silent as well.
       const kept = Number(this.mayHang(call.callee));
       return mayCompete && count(({ abort }) => abort === undefined) + kept < this.maxOtherCalls;
@@ -457,8 +469,8 @@ function isLarge({ bytes = 0 }: BudgetedCall): boolean {
   return bytes >= largeCallBytes.min;
 }
 
-function idOf(objectName: string): string {
-  return objectName.slice(objectName.indexOf("/") + 1);
+function idOf(name: string): string {
+  return name.slice(name.indexOf("/") + 1);
 }
 
 function ignore(): void {}

@@ -239,3 +239,19 @@ test("further calls to a hanging peer give way to other work, even if no call be
   await vi.advanceTimersByTimeAsync(1);
   expect(caller.callees).toEqual(["p0", "p0", "p1", "other"]);
 });
+
+test.each([
+  { waitedMs: 800, isSent: false },
+  { waitedMs: 300, isSent: true },
+])("a report takes the last spare slot only if no peer is late: %j", async ({ waitedMs, isSent }) => {
+  const caller = new Caller(2);
+  const calls = Array.from({ length: 4 }, () => caller.call("p0"));
+  vi.advanceTimersByTime(waitedMs);
+  caller.call("p1");
+  caller.call("_system/_monitor");
+  await Promise.resolve();
+  expect(caller.callees.includes("_system/_monitor")).toBe(isSent);
+  expect(caller.budget.claimCapacityFor("p1")).toBe(!isSent);
+  caller.end(calls[0]!, "silent");
+  expect(caller.callees).toContain("_system/_monitor");
+});
