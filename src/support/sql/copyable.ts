@@ -12,7 +12,9 @@ export function refuseUncopyable(sql: Sql, { verb, kind, name, newName, text }: 
   const added = verb === "create" ? name : newName;
   if (added === undefined) return;
   if (isLocalName(added)) {
-    throw new Error(`The name ${added} is reserved for the library or the platform. Give the ${kind} another one.`);
+    throw new Error(
+      `The name ${added} is reserved for the library or the platform. Give the ${kind} another one. If you have stored rows under it, rename their table with ALTER TABLE.`,
+    );
   }
   refuseHidingNames([{ type: kind.replace("virtual ", ""), name: added }]);
   const isContentless = kind === "virtual table" && optionOf({ sql: text }, "content") === "";
@@ -33,6 +35,6 @@ export function requireCopyable(sql: Sql): void {
 
 function withoutContent(table: string): Error {
   return new Error(
-    `The full-text table ${table} can't be copied to other nodes, because no ordinary table has its texts. Name one as its content, or leave that option out.`,
+    `The full-text table ${table} can't be copied to other nodes, because no ordinary table has its texts. Name one as its content, or leave that option out. If the table exists, drop it, create it again, and rebuild it.`,
   );
 }
