@@ -411,7 +411,7 @@ export class CallBudget {
     const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
     if (call.abort === undefined) {
       // The monitor may hang with a peer's region. Without a spare slot, each write would then wait for the one before.
-      if (call.callee === monitorName && spare <= 1 && this.hasLatePeer) return false;
+      if (call.callee === monitorName && spare === 1 && this.hasLatePeer) return false;
       // A search for the leader asks silent peers too. If they took the last slot, the leader would seem silent as well.
       const kept = Number(this.mayHang(call.callee));
       return mayCompete && count(({ abort }) => abort === undefined) + kept < this.maxOtherCalls;
