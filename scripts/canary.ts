@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import spawn from "cross-spawn";
+import { spawnSync } from "cross-spawn";
 import { projectPath } from "./lib/deployment.ts";
 import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
@@ -49,7 +49,7 @@ function install(version: string): string {
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
   const manifestPath = join(folder, "package.json");
   writeFileSync(manifestPath, JSON.stringify({ private: true, dependencies: { workerd: version } }));
-  if (spawn.sync("npm", ["install", "--ignore-scripts", "--prefix", folder], { stdio: "inherit" }).status !== 0) {
+  if (spawnSync("npm", ["install", "--ignore-scripts", "--prefix", folder], { stdio: "inherit" }).status !== 0) {
     console.error(`npm run canary: workerd@${version} could not be installed.`);
     process.exit(1);
   }

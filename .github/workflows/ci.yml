@@ -21,7 +21,7 @@ jobs:
         part: [tests, source simulators, package processes]
     # .ci/run installs Debian's packages. The tests of processes need an init that reaps them.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size=8g
     timeout-minutes: 60
     steps:
@@ -38,7 +38,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run reference -- --check
       - run: npm run site -- --base /durable-raft/ --browser
@@ -52,7 +52,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run canary
 
@@ -75,6 +75,6 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run ${{ matrix.command }}

@@ -10,7 +10,7 @@ export function bundleRaftctl(): { readonly text: string; readonly metafile: Met
     entryPoints: ["src/tools/cli/main.ts"],
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     format: "cjs",
     // Its default build loads modules in a way that a bundler cannot follow.
     alias: { "jsonc-parser": "jsonc-parser/lib/esm/main.js" },

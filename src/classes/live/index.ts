@@ -1,5 +1,5 @@
 /**
- * `durable-raft/live`: a WebSocket to a replicated object that continues after each outage, for browsers, Node 22, Deno
+ * `durable-raft/live`: a WebSocket to a replicated object that continues after each outage, for browsers, Node, Deno
  * and Bun.
  *
  * `live(url, handlers)` connects to a route of your Worker. The object numbers the messages that it publishes, so after
@@ -165,7 +165,7 @@ export class LiveConnection {
       if (text === "pong") return;
       for (const line of text.split("\n")) if (isCurrent() && !this.isClosed) reporting(() => this.take(frameIn(line)));
     });
-    // If the handshake fails, Node 22.20 reports only the error.
+    // If the handshake fails, some runtimes report only the error.
     for (const event of ["error", "close"] as const) {
       socket.addEventListener(event, () => {
         if (isCurrent()) this.reopen();

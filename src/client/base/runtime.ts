@@ -11,7 +11,7 @@ declare const process: { readonly env: { readonly NODE_ENV?: string } };
 let workers: WorkersModule | undefined;
 
 export function isWorkerd(): boolean {
-  // Node 20 has no `navigator`, and neither has a Worker with a compatibility date before 2022-03-21.
+  // A Worker with a compatibility date before 2022-03-21 has no `navigator`.
   if (typeof navigator === "undefined") return "WebSocketPair" in globalThis;
   return navigator.userAgent === "Cloudflare-Workers";
 }

@@ -45,12 +45,9 @@ export async function openSocket(
   }
 }
 
-/**
- * Whether the client can use WebSockets in this runtime. Node 20 has none. Outside Workers, a WebSocket is not opened
- * with `fetch`, so it would bypass a `fetch` that the caller has given.
- */
+/** Outside Workers, a WebSocket is not opened with `fetch`, so it would bypass a `fetch` that the caller has given. */
 export function hasSockets({ hasOwnFetch }: Server): boolean {
-  return isWorker() || ("WebSocket" in globalThis && !hasOwnFetch);
+  return isWorker() || !hasOwnFetch;
 }
 
 /** Cloudflare's runtime opens a WebSocket with `fetch`, also over a service binding. */

@@ -1,7 +1,5 @@
 /** Encodes and decodes base64 and base64url. */
 
-/** `String.fromCharCode` takes its codes as arguments, and the number of arguments is limited. */
-const chunkBytes = 0x8000;
 const base64Url = /^[A-Za-z0-9_-]*$/;
 const [lineFeed, carriageReturn, plus, minus, slash, underscore] = [0x0a, 0x0d, 0x2b, 0x2d, 0x2f, 0x5f];
 /** The form that most encoders write. */
@@ -12,28 +10,13 @@ const usual = /^[A-Za-z0-9+/]*={0,2}$/;
  */
 const lastCharacters = ["", "", "AQgw", "AEIMQUYcgkosw048"] as const;
 
-/** Workers have these methods since V8 14, and Node.js 24 does not. They are about fifty times as fast as `btoa`. */
-interface NativeBytes {
-  toBase64?(): string;
-}
-const nativeBytes = Uint8Array as {
-  fromBase64?(text: string): Uint8Array;
-};
-
 export function encodeBase64(bytes: Uint8Array): string {
-  const text = (bytes as NativeBytes).toBase64?.();
-  if (text !== undefined) return text;
-  let binary = "";
-  for (let at = 0; at < bytes.length; at += chunkBytes) {
-    // A spread would go through the array's iterator, which takes six times as long.
-    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + chunkBytes)) as string;
-  }
-  return btoa(binary);
+  return bytes.toBase64();
 }
 
 /** base64url without padding: it needs no percent-encoding in an address. */
 export function encodeBase64Url(bytes: Uint8Array): string {
-  return encodeBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return bytes.toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
 /** Undefined for an invalid text. */
@@ -51,13 +34,7 @@ export function decodeBase64(text: string): Uint8Array | undefined {
   if (!isUsual && !usual.test(standard)) return undefined;
   const end = standard.indexOf("=", standard.length - 2);
   const isWhole = end < 0 ? endsWithByte(standard) : standard.length % 4 === 0 && endsWithByte(standard.slice(0, end));
-  if (!isWhole) return undefined;
-  if (nativeBytes.fromBase64 !== undefined) return nativeBytes.fromBase64(standard);
-  const binary = atob(standard);
-  const bytes = new Uint8Array(binary.length);
-  // `Uint8Array.from` with a callback takes many times as long.
-  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
-  return bytes;
+  return isWhole ? Uint8Array.fromBase64(standard) : undefined;
 }
 
 /**

@@ -1,11 +1,5 @@
 /** Reads and writes JSON without rounding integers beyond 2^53. */
 
-type Revive = (this: unknown, key: string, value: unknown, context?: { readonly source?: string }) => unknown;
-
-/** JavaScript passes the source text of a primitive to the reviver. TypeScript's library does not declare it yet. */
-const parseWith = JSON.parse as (text: string, revive: Revive) => unknown;
-const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
-
 /** Finds integers that may not fit a double. A match inside a string is harmless. */
 const longNumber = /(?:^|\D)\d{16}/;
 const wholeNumber = /^-?\d+$/;
@@ -17,13 +11,13 @@ export function parseExactJson(text: string): unknown {
 
 /** As `JSON.parse`, for values that `JSON.stringify` writes again: it writes integers beyond 2^53 as they were. */
 export function parseForJson(text: string): unknown {
-  return parseLong(text, rawJSON);
+  return parseLong(text, (source) => JSON.rawJSON(source));
 }
 
 /** As `JSON.stringify`, but writes bigints as numbers. Undefined for a value that JSON cannot express. */
 export function writeExactJson(value: unknown): string | undefined {
   const withDigits = (_: string, member: unknown): unknown =>
-    typeof member === "bigint" ? rawJSON(member.toString()) : member;
+    typeof member === "bigint" ? JSON.rawJSON(member.toString()) : member;
   try {
     return JSON.stringify(value, withDigits);
   } catch {
@@ -34,9 +28,8 @@ export function writeExactJson(value: unknown): string | undefined {
 
 function parseLong(text: string, keep: (source: string) => unknown): unknown {
   if (!longNumber.test(text)) return JSON.parse(text);
-  return parseWith(text, (_, value, context) => {
+  return JSON.parse(text, (_, value: unknown, { source }) => {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
-    const source = context?.source;
     return source !== undefined && wholeNumber.test(source) ? keep(source) : value;
   });
 }

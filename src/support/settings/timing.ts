@@ -155,14 +155,12 @@ function readTable(table: unknown, path: string, warn: Warn | undefined): Timing
   if (typeof heartbeatMs !== "number" || typeof electionMinMs !== "number" || typeof electionMaxMs !== "number") {
     throw settingError(`${path} needs heartbeatMs, electionMinMs and electionMaxMs, in milliseconds`);
   }
-  if (
-    !(
-      heartbeatMs >= 10 &&
-      electionMinMs >= 2 * heartbeatMs &&
-      electionMaxMs > electionMinMs &&
-      electionMaxMs <= maxElectionMs
-    )
-  ) {
+  if (!(
+    heartbeatMs >= 10 &&
+    electionMinMs >= 2 * heartbeatMs &&
+    electionMaxMs > electionMinMs &&
+    electionMaxMs <= maxElectionMs
+  )) {
     throw settingError(`${path} needs 10 <= heartbeatMs, 2 * heartbeatMs <= electionMinMs < electionMaxMs <= 600,000`);
   }
   return {

@@ -4,6 +4,7 @@
 import { constants } from "node:os";
 import { CommanderError } from "commander";
 import { RaftError } from "../../client/index.ts";
+import { requireNode } from "../shared/node-version.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "./exit.ts";
 import { readTls } from "./network/certificates.ts";
 import { hasProxy } from "./network/proxy.ts";
@@ -33,6 +34,7 @@ process.stderr.on("error", () => {});
 void run().catch(report);
 
 async function run(): Promise<void> {
+  requireNode();
   // Node replaces the bytes of an argument that are not UTF-8 with U+FFFD.
   const broken = process.argv.slice(2).findIndex((word) => word.includes("\uFFFD"));
   if (broken >= 0) {

@@ -4,24 +4,14 @@ import type { Json, KeyRevision, Lease, NodeState } from "../../client/index.ts"
 import { entryOf } from "../../client/base/json.ts";
 import type { Copy, LeaseState, NodeStatus, PastChange } from "./store.ts";
 
-/** From Node 21 on, the reviver gets the source text of a number, and `rawJSON` writes it again. */
-const { parse, rawJSON } = JSON as unknown as {
-  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => Json;
-  readonly rawJSON?: (text: string) => unknown;
-};
-
-export const keepsDigits = rawJSON !== undefined;
-
 /**
  * Parses JSON so that `JSON.stringify` writes each number with the digits that it had. A number that a double would
  * change, such as an integer beyond 2^53, becomes a `rawJSON` object instead.
  */
 export function parseWithDigits(text: string): Json {
-  return parse(text, (_, value, of) =>
-    typeof value === "number" && of !== undefined && of.source !== String(value)
-      ? (rawJSON?.(of.source) ?? value)
-      : value,
-  );
+  return JSON.parse(text, (_, value: unknown, { source }) =>
+    typeof value === "number" && source !== undefined && source !== String(value) ? JSON.rawJSON(source) : value,
+  ) as Json;
 }
 
 /**

@@ -1,12 +1,10 @@
 /** Reads a `cloudflare.config.ts` with the tools of the project's `cf`. */
 
 import { readFileSync, statSync } from "node:fs";
-// `node:module` and `node:util` are imported whole, because Node 20 also loads this file and lacks some of their named
-// exports.
-import modules from "node:module";
+import { findPackageJSON } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import util from "node:util";
+import { parseEnv } from "node:util";
 import type { resolveLocalBindings, WorkerOptions } from "miniflare";
 import type { LocalWorker } from "./local-worker.ts";
 import { print } from "./start-messages.ts";
@@ -80,12 +78,9 @@ export async function readCfProject(file: string, mode = "development"): Promise
 /** Imports `@cloudflare/config`. That package is a dependency of `cf`, and has no entry that `require` can resolve. */
 async function importLoader(path: string): Promise<Loader> {
   const cf = findCf(path);
-  const manifest =
-    cf !== undefined && "findPackageJSON" in modules ? modules.findPackageJSON("@cloudflare/config", cf) : undefined;
+  const manifest = cf === undefined ? undefined : findPackageJSON("@cloudflare/config", cf);
   if (manifest === undefined) {
-    throw new Error(
-      "a cloudflare.config.ts needs Node 22.18 or later, and cf 1 among the project's installed packages",
-    );
+    throw new Error("a cloudflare.config.ts needs cf 1 among the project's installed packages");
   }
   const { exports } = JSON.parse(readFileSync(manifest, "utf8")) as { exports: { ".": { import: string } } };
   return (await import(new URL(exports["."].import, pathToFileURL(manifest)).href)) as Loader;
@@ -100,7 +95,7 @@ function readSecrets(path: string, mode: string): { devVars?: Values; localEnv: 
   const read = (files: string[]): Values[] =>
     files
       .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile())
-      .map((file) => util.parseEnv(readFileSync(file, "utf8").trim()) as Values);
+      .map((file) => parseEnv(readFileSync(file, "utf8").trim()) as Values);
   const localEnv = Object.assign({}, ...read(envFiles), process.env) as Values;
   const [devVars] = read(varFiles);
   return { ...(devVars && { devVars }), localEnv, files: [...varFiles, ...envFiles] };

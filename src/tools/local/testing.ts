@@ -7,13 +7,13 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../../client/index.ts";
 import { readMembers } from "../../support/settings/env.ts";
+import { requireNode } from "../shared/node-version.ts";
 import { buildProjects } from "./built.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
 import { emulate, variablesOf } from "./emulate.ts";
 import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
 import { classesOf, findConfiguration, hasStore, hostOf, type Project, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
-import { loadSqlite } from "./state-lock.ts";
 import { TestClock } from "./test-clock.ts";
 import { UsedGroups } from "./used-groups.ts";
 
@@ -164,7 +164,7 @@ interface Running extends LocalCluster {
 const readyMs = 120_000;
 
 /**
- * Runs your Worker and its nodes in Miniflare, with empty data, and returns when the Worker serves. It needs Node 22.13
+ * Runs your Worker and its nodes in Miniflare, with empty data, and returns when the Worker serves. It needs Node 26
  * or later, and Wrangler or `cf` in the project.
  *
  * @example
@@ -177,8 +177,7 @@ const readyMs = 120_000;
  * ```
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  // On an old Node, npm installs an old Wrangler, whose errors would hide the cause.
-  loadSqlite();
+  requireNode();
   const { config = findConfiguration(process.cwd()) ?? null } = options;
   const release = await build({ ...options, config });
   const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));

@@ -122,8 +122,7 @@ test.each(["1800000000000000000", "0.10000000000000001", "6.0220000000000003e23"
 test("a write that keeps metadata never rounds a number in it", async () => {
   const worker = new TestClient();
   const raft = newClient(worker);
-  const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => number };
-  await raft.put("n/a", "1", { metadata: { id: rawJSON("1234567890123456789") } });
+  await raft.put("n/a", "1", { metadata: { id: JSON.rawJSON("1234567890123456789") as never } });
   const writes = [
     () => raft.update("n/a", () => 2),
     () => raft.collection("n/", z.number()).update("a", () => 2),

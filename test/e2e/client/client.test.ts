@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-/** With `fetch` of its own a client has no WebSocket, as in Node 20. */
+/** With `fetch` of its own a client has no WebSocket. */
 const plainFetch = (input: string, init: RequestInit): Promise<Response> => fetch(input, init);
 
 describe("the client does the same", () => {

@@ -66,7 +66,7 @@ test.each(["PlainNode", "StoreNode"])(
   },
 );
 
-test("on a Node without node:sqlite, the kit names the one that it needs", async () => {
-  using _ = vi.spyOn(process, "getBuiltinModule").mockReturnValue(undefined);
-  await expect(startCluster({ config: null })).rejects.toThrow("needs Node 22.13 or later");
+test("on an old Node, the kit names the one that it needs", async () => {
+  using _ = vi.spyOn(process, "versions", "get").mockReturnValue({ ...process.versions, node: "24.18.1" });
+  await expect(startCluster({ config: null })).rejects.toThrow("needs Node 26 or later, not 24.18.1");
 });

@@ -2,7 +2,6 @@
 
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { WebSocket } from "undici";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
@@ -13,8 +12,6 @@ let miniflare: Miniflare;
 let url: URL;
 
 beforeAll(async () => {
-  // Node 20 has none.
-  Object.assign(globalThis, { WebSocket });
   const { compatibilityDate, compatibilityFlags } = readDeployment();
   const worker = {
     name: "examples",

@@ -175,7 +175,7 @@ export class WatchPool {
   private openFeed(name: string, range: KeyRange, { withPrevious = false }: WatchOptions): SharedFeed {
     const options = { ...spanOf(range), withPrevious, progressMs: feedProgressMs };
     const opened = this.openStream(options).then((watch) => new WatchFeed(watch, feedProgressMs));
-    const shared = { options, opened, searches: new WeakMap(), users: 0 };
+    const shared: SharedFeed = { options, opened, searches: new WeakMap(), users: 0 };
     this.feeds.set(name, shared);
     const forget = (): void => void (this.feeds.get(name) === shared && this.feeds.delete(name));
     opened.then((feed) => feed.reach(Number.POSITIVE_INFINITY)).then(forget, forget);

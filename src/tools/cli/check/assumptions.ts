@@ -137,7 +137,7 @@ export async function checkDisconnects(scratch: Scratch): Promise<Outcome> {
 
 export async function checkSockets({ deployment, group, signal }: Scratch): Promise<Outcome> {
   if (deployment.opensSocket === undefined) {
-    return skipped("raftctl opens WebSockets only on Node.js 22 or later, and without a service token.");
+    return skipped("raftctl opens WebSockets only without a service token.");
   }
   if (await deployment.opensSocket(group, signal)) return passed("A watch opened over a WebSocket.");
   const advice = "Allow WebSockets in the zone, in Cloudflare Access and in any proxy.";

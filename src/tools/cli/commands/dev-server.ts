@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import spawn from "cross-spawn";
+import { spawn } from "cross-spawn";
 import { listProcesses } from "../lock/processes.ts";
 
 /** Returns the exit code of the command, which gets the terminal. Throws an `Error` if it does not start. */

@@ -15,12 +15,6 @@ interface DevModule {
   develop(flags: object): Promise<void>;
 }
 
-/**
- * The oldest Node that can run a local cluster. Wrangler needs Node 22, and 22.13 is its first release with
- * `node:sqlite`.
- */
-const minNode = "22.13";
-
 export function addDevCommand(program: Command): void {
   const dev = program
     .command("dev")
@@ -64,14 +58,6 @@ export function addDevCommand(program: Command): void {
  * with the project's Worker.
  */
 async function loadFromProject(): Promise<DevModule> {
-  if (process.versions.node.localeCompare(minNode, "en", { numeric: true }) < 0) {
-    const hint = "Update Node, or give the project its own: `npm install --save-dev node@24`, then `npm start`.";
-    throw new CliError(
-      `A local cluster needs Node ${minNode} or later, not ${process.versions.node}.`,
-      exitCode.usage,
-      hint,
-    );
-  }
   return (await import(pathToFileURL(join(dirname(findTesting()), "dev.js")).href)) as DevModule;
 }
 

@@ -5,7 +5,7 @@ import { existsSync, statSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
-import spawn from "cross-spawn";
+import { spawn } from "cross-spawn";
 import type { Change } from "../../../client/index.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 

@@ -24,9 +24,8 @@ import {
   untilInterrupted,
 } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
-import { hasRoundedNumber } from "../files/record.ts";
 import { confirm, readPath } from "../input.ts";
-import { keepsDigits, parseWithDigits } from "../raft-json.ts";
+import { parseWithDigits } from "../raft-json.ts";
 import type { Store } from "../store.ts";
 import { plural } from "../../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -289,17 +288,9 @@ function putOptionsOf(flags: PutFlags): PutOptions {
 }
 
 function parseMetadata(text: string): Json {
-  let metadata: Json;
   try {
-    metadata = parseWithDigits(text);
+    return parseWithDigits(text);
   } catch {
     throw new CliError(`--metadata takes JSON, such as '{"by":"me"}'.`, exitCode.usage);
   }
-  if (keepsDigits || !hasRoundedNumber(text)) return metadata;
-  const hint = "Write it as a string, or use Node 22 or later.";
-  throw new CliError(
-    "--metadata has a number beyond 2^53, which this version of Node would round.",
-    exitCode.usage,
-    hint,
-  );
 }

@@ -23,9 +23,7 @@ const encodingHint =
 export function decodeText(bytes: Uint8Array, encoding = "utf-8"): string {
   let text: string;
   try {
-    const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: false });
-    // Without `stream`, Node 20 and 22 decode Windows-1252 as Latin-1, so that € becomes a control character.
-    text = decoder.decode(bytes, { stream: true }) + decoder.decode();
+    text = new TextDecoder(encoding, { fatal: true, ignoreBOM: false }).decode(bytes);
   } catch (error) {
     const message =
       error instanceof RangeError ? `There is no encoding ${encoding}.` : `The file is not valid ${encoding}.`;

@@ -19,7 +19,6 @@ const maxNameLength = 47;
 const pnpmSettings = `# The install scripts that pnpm may run. For npm, package.json has "allowScripts".
 allowBuilds:
   esbuild: true
-  node: true
   workerd: true
 `;
 
@@ -81,8 +80,7 @@ function workerName(folder: string): string {
 /** The project begins with the versions of the tools that this package is tested with. */
 function packageJson(name: string, source: string, packagePath: string): string {
   const { devDependencies: tested = {} } = readManifest(packagePath);
-  const hasOldNode = userNodeVersion().localeCompare("22.19", "en", { numeric: true }) < 0;
-  const tools = ["@cloudflare/workers-types", ...(hasOldNode ? ["node"] : []), "typescript", "wrangler"];
+  const tools = ["@cloudflare/workers-types", "typescript", "wrangler"];
   const manifest = {
     name,
     private: true,
@@ -96,17 +94,9 @@ function packageJson(name: string, source: string, packagePath: string): string 
     },
     dependencies: { "durable-raft": source },
     devDependencies: Object.fromEntries(tools.map((tool) => [tool, `^${tested[tool]}`])),
-    allowScripts: { esbuild: true, ...(hasOldNode && { node: true }), workerd: true },
+    allowScripts: { esbuild: true, workerd: true },
   };
   return `${JSON.stringify(manifest, null, 2)}\n`;
-}
-
-/**
- * The version of the user's own Node. Under npx, this program may run on a Node that another project has installed. The
- * version that npm itself runs on is in its user agent.
- */
-function userNodeVersion(): string {
-  return /\bnode\/v([\d.]+)/.exec(process.env["npm_config_user_agent"] ?? "")?.[1] ?? process.versions.node;
 }
 
 function nextSteps(folder: string, source: string, { template, layout }: Choices): string {

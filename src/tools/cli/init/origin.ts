@@ -9,7 +9,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import spawn from "cross-spawn";
+import { spawnSync } from "cross-spawn";
 import { CliError, exitCode } from "../exit.ts";
 
 export interface Source {
@@ -88,7 +88,7 @@ function pack(packagePath: string, fileName: string): Uint8Array {
     }
     writeFileSync(join(copy, "package.json"), JSON.stringify({ ...manifest, scripts: undefined }, null, 2));
     const tool = packageManagerOf(copy) === "pnpm" ? "pnpm" : "npm";
-    const { status, stderr, error } = spawn.sync(tool, ["pack", "--loglevel=error"], { cwd: copy, encoding: "utf8" });
+    const { status, stderr, error } = spawnSync(tool, ["pack", "--loglevel=error"], { cwd: copy, encoding: "utf8" });
     if (status !== 0) {
       throw new CliError(
         `${tool} pack failed: ${error?.message ?? stderr}`,

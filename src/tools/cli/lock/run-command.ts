@@ -11,7 +11,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 // On Windows, Node's own `spawn` can't start a `.cmd` file, such as npm.
-import spawn from "cross-spawn";
+import { spawn } from "cross-spawn";
 import { CliError, messageOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
 import { type Guard, scanIntervalMs, startGuard } from "./guard.ts";

@@ -1,4 +1,4 @@
-/** Makes `fetch` and `WebSocket` use proxies and certificates, for which those of Node 20 have no options. */
+/** Makes `fetch` and `WebSocket` use proxies and certificates. */
 
 import type { SecureContextOptions } from "node:tls";
 import { callbackify } from "node:util";
@@ -11,7 +11,7 @@ import {
   ProxyAgent,
   setGlobalDispatcher,
   WebSocket,
-} from "undici-node20";
+} from "undici";
 import { proxyFor } from "./proxy.ts";
 import { credentialsOf, openTunnel } from "./tunnel.ts";
 
@@ -19,7 +19,7 @@ export function installDispatcher(tls: SecureContextOptions): void {
   setGlobalDispatcher(new Agent({ factory: (origin) => dispatcherFor(new URL(origin), tls) }));
   // Node's own `fetch` and `WebSocket` may come from another major version of undici, whose dispatchers differ. So they
   // are replaced too.
-  Object.assign(globalThis, { fetch }, "WebSocket" in globalThis && { WebSocket });
+  Object.assign(globalThis, { fetch, WebSocket });
 }
 
 function dispatcherFor(target: URL, tls: SecureContextOptions): Dispatcher {

@@ -126,12 +126,6 @@ export function readBeginnings(
   return { chosen, read: Promise.all(reads).then((all) => all.flat()) };
 }
 
-/** Browsers pass the source text of a number to the reviver. TypeScript's library does not declare that yet. */
-const { parse, rawJSON } = JSON as unknown as {
-  readonly parse: (text: string, revive: (key: string, value: unknown, of?: { source: string }) => unknown) => unknown;
-  readonly rawJSON?: (text: string) => unknown;
-};
-
 /**
  * Reads JSON from the API without rounding its large integers, so that `JSON.stringify` writes the metadata with the
  * digits that it had.
@@ -141,9 +135,9 @@ async function readExactly<Value>(session: Session, path: string): Promise<Value
 }
 
 export function parseExactly(text: string): unknown {
-  return parse(text, (_, value, of) => {
+  return JSON.parse(text, (_, value: unknown, { source }) => {
     const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
-    return isRounded && of !== undefined ? (rawJSON?.(of.source) ?? value) : value;
+    return isRounded && source !== undefined ? JSON.rawJSON(source) : value;
   });
 }
 

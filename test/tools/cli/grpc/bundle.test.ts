@@ -8,7 +8,7 @@ import { projectPath } from "../../../support/source-tree.ts";
 
 const { metafile, text } = bundleRaftctl();
 
-test.each(["@grpc/grpc-js", "@js-sdsl/ordered-map", "commander", "undici-node20"])(
+test.each(["@grpc/grpc-js", "@js-sdsl/ordered-map", "commander", "undici"])(
   "the bundle has the whole licence of %s",
   (name) => {
     const licence = readFileSync(join(projectPath, "node_modules", name, "LICENSE"), "utf8").trim();
