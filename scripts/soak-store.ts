@@ -49,7 +49,7 @@ interface Status {
 }
 
 async function report(): Promise<void> {
-  const status = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as Status;
+  const status = await (await fetch(new URL("/v1/cluster", cluster.url))).json<Status>();
   const shares = status.nodes.map(({ store }) => (store ? `${((100 * store.bytes) / store.limit).toFixed(0)}%` : "?"));
   const memory = `${(workerdBytes() / 1_000_000).toFixed(0)} MB of memory`;
   const answers = [...counts].map(([what, times]) => `${what}: ${times}`).join(", ");

@@ -92,7 +92,7 @@ async function measure({ name, at, run }: Load, processes: Processes, durationMs
 
 async function leaderOf(processes: Processes): Promise<string> {
   const members = await fetch(`${originOf(processes.get("worker"))}/v1/cluster/members?timeout=60s`);
-  const { leader } = (await members.json()) as { readonly leader?: string };
+  const { leader } = await members.json<{ readonly leader?: string }>();
   if (leader === undefined) throw new Error("the group has no leader");
   return leader;
 }

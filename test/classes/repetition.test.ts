@@ -218,8 +218,8 @@ test.each([
   expect(isStorageFailure(new Error(message))).toBe(expected);
 });
 
-test("whatever statements a method runs, undoes and survives, all nodes can repeat them", () => {
-  fc.assert(
+test("whatever statements a method runs, undoes and survives, all nodes can repeat them", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(part, { maxLength: 4 }), { maxLength: 4 }), (calls) => {
       const [leader, other] = [new ClassNode(new Pairs()), new ClassNode(new Pairs())];
       // What SQLite remembers of earlier statements differs from node to node.

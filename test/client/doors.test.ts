@@ -128,7 +128,7 @@ describe.each(entrances)("%s", (title, door) => {
 
   test("refuses an unknown option by its name", async () => {
     const values = fc.constantFrom<unknown>(true, 1, "a");
-    const law = fc.asyncProperty(unknownNames(known), values, async (name, value) => {
+    const law = fc.property(unknownNames(known), values, async (name, value) => {
       const refusal = await store.refusalOf(() => door.enter({ ...door.required, [name]: value }));
       expect(refusal ?? "accepted").toMatch(title === "admin.whoAmI" ? /no parameters/ : named(name));
     });
@@ -198,7 +198,7 @@ test.each<[string, Call]>([
   }
 });
 
-test("connect and collection refuse an unknown option by its name", () => {
+test("connect and collection refuse an unknown option by its name", async () => {
   const binding = { fetch: () => Promise.reject(new Error("sent")), connect() {} };
   const opens: ((options: never) => unknown)[] = [
     (options) => client.connect(options),
@@ -210,7 +210,7 @@ test("connect and collection refuse an unknown option by its name", () => {
   const law = fc.property(unknownNames([...connectOptions, "keyType"]), fc.constantFrom(...opens), (name, open) => {
     expect(() => open({ [name]: "a" } as never)).toThrow(name);
   });
-  fc.assert(law);
+  await fc.assert(law);
   for (const token of ["reader", ""]) expect(() => client.connect(binding, { token })).toThrow("takes no `token`");
   expect(() => client.connect(undefined as never, { token: "secret" })).toThrow("has no value");
 });

@@ -53,7 +53,7 @@ export async function fuzz(target: FuzzTarget, request: Request, tally: Tally): 
 async function runSession(target: FuzzTarget, request: Required<Omit<Request, "path">> & Request, tally: Tally) {
   const { inputs, seed, path } = request;
   const session = await target.open();
-  const take = fc.asyncProperty(session.inputs, async (input) => {
+  const take = fc.property(session.inputs, async (input) => {
     if (!request.goesOn(tally)) return;
     // Inputs that never wait would block timers and signals.
     if (tally.inputs % breathEvery === 0) await new Promise((resolve) => setImmediate(resolve));
@@ -62,7 +62,7 @@ async function runSession(target: FuzzTarget, request: Required<Omit<Request, "p
     tally.outcomes[outcome] += 1;
   });
   try {
-    const result = await fc.check(take, { seed, numRuns: inputs, ...(path === undefined ? {} : { path }) });
+    const result = await check(take, { seed, numRuns: inputs, ...(path === undefined ? {} : { path }) });
     const told = { target: target.name, seed, inputs };
     if (result.failed) {
       const { counterexample, counterexamplePath, errorInstance } = result;
@@ -78,4 +78,14 @@ async function runSession(target: FuzzTarget, request: Required<Omit<Request, "p
   } finally {
     session.close();
   }
+}
+
+/** Runs a property, and returns its outcome instead of throwing. */
+async function check<Inputs>(
+  property: fc.Property<Inputs>,
+  options: fc.Parameters<Inputs>,
+): Promise<fc.RunDetails<Inputs>> {
+  const { promise, resolve } = Promise.withResolvers<fc.RunDetails<Inputs>>();
+  await fc.assert(property, { ...options, noDefaultPlugins: true, plugins: [() => ({ onAllRunsComplete: resolve })] });
+  return await promise;
 }

@@ -207,8 +207,8 @@ export function describeNodeStorage(name: string, makeDisk: () => TestDisk): voi
     });
   });
 
-  test(`${name}: any history of writes, failures and restarts reads as a plain list would`, () => {
-    fc.assert(
+  test(`${name}: any history of writes, failures and restarts reads as a plain list would`, async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const disk = makeDisk();
         disk.create(identity, configuration);

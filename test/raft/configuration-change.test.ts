@@ -84,7 +84,7 @@ describe("hazard-37 a forced change", () => {
   });
 });
 
-test("after any changes, each member has one role, and no removed node has attributes", () => {
+test("after any changes, each member has one role, and no removed node has attributes", async () => {
   const id = fc.constantFrom("n1", "n2", "n3", "n4", "n5");
   const memberChange = fc.record(
     {
@@ -98,7 +98,7 @@ test("after any changes, each member has one role, and no removed node has attri
     changes: fc.array(memberChange, { maxLength: 3 }),
     transition: fc.constantFrom("auto" as const, "implicit" as const, "explicit" as const),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
       const steps = changes.reduce<readonly Configuration[]>(
         (before, next) => [...before, step(before.at(-1)!, next)],

@@ -281,14 +281,14 @@ class Model {
   }
 }
 
-test("any sequence of merges, commits and saves matches a plain list", () => {
+test("any sequence of merges, commits and saves matches a plain list", async () => {
   const step = fc.record({
     merge: fc.record({ back: fc.nat(6), count: fc.nat(5), newTerm: fc.boolean() }),
     commitAhead: fc.nat(4),
     saves: fc.boolean(),
     maxBytes: fc.nat(4 * oneEntryBytes),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), fc.nat(6 * oneEntryBytes), (steps, maxCachedBytes) => {
       const stored = new Stored([], maxCachedBytes);
       const model = new Model();

@@ -202,7 +202,7 @@ class Peer {
   }
 }
 
-test("hazard-14: after any replies in any order, the match never decreases and the window keeps its limits", () => {
+test("hazard-14: after any replies in any order, the match never decreases and the window keeps its limits", async () => {
   const event = fc.oneof(
     fc.nat(3).map((count) => (peer: Peer) => peer.sends(count)),
     fc.nat(10).map((age) => (peer: Peer) => peer.accepts(age)),
@@ -214,7 +214,7 @@ test("hazard-14: after any replies in any order, the match never decreases and t
     fc.constant((peer: Peer) => peer.answersHeartbeat()),
     fc.constant((peer: Peer) => peer.progress.becomeProbe()),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 60 }), fc.integer({ min: 1, max: 20 }), (events, nextIndex) => {
       const peer = new Peer(nextIndex);
       const { progress } = peer;

@@ -39,8 +39,8 @@ describe("chance", () => {
   });
 });
 
-test("events are ordered by time, and at equal times by insertion", () => {
-  fc.assert(
+test("events are ordered by time, and at equal times by insertion", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.nat(9), { nil: null })), (steps) => {
       const queue = new EventQueue();
       const waiting: { readonly atMs: number; readonly name: number }[] = [];

@@ -16,9 +16,9 @@ test("a duration has at most two units", () => {
   expect(seconds.map((count) => formatDuration(count * 1000))).toEqual(written);
 });
 
-test("a written duration is read back within a twentieth", () => {
+test("a written duration is read back within a twentieth", async () => {
   const durations = fc.tuple(fc.double({ min: 1, max: 10, noNaN: true }), fc.nat(10));
-  fc.assert(
+  await fc.assert(
     fc.property(durations, ([factor, power]) => {
       const ms = Math.round(factor * 10 ** power);
       const read = parseDurationMs(formatDuration(ms), ["ms", "s", "min", "h", "d"]) ?? Number.NaN;

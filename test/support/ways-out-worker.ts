@@ -236,7 +236,8 @@ const uses: Record<string, (env: Env) => unknown> = {
   r2: async ({ BUCKET }) => {
     await BUCKET.put("copy", (await fetch(`${API}/copied`)).body);
     const fixed = new FixedLengthStream(7);
-    await Promise.all([(await BUCKET.get("copy"))?.body.pipeTo(fixed.writable), BUCKET.put("fixed", fixed.readable)]);
+    const copy = await BUCKET.get("copy");
+    await Promise.all([copy?.body.pipeTo(fixed.writable), BUCKET.put("fixed", fixed.readable)]);
     const upload = await BUCKET.createMultipartUpload("parts");
     const resumed = BUCKET.resumeMultipartUpload(upload.key, upload.uploadId);
     const { size } = await upload.complete([await resumed.uploadPart(1, "part")]);

@@ -280,7 +280,7 @@ describe("a restore of the system group", () => {
 
   test("takes the name of a group from its tokens if the backup calls it deleted", async () => {
     const request = JSON.stringify({ name: "former", role: "writer", groups: ["half-deleted", "other"] });
-    const { id } = (await (await call("POST", "../../tokens", request)).json()) as { id: string };
+    const { id } = await (await call("POST", "../../tokens", request)).json<{ id: string }>();
     const lines = [
       { key: "groups/deleted/half-deleted", value: '{"epoch":0}' },
       { key: `tokens/${id}`, value: await (await call("GET", `kv/tokens/${id}`)).text() },

@@ -79,7 +79,7 @@ test("a compressed body waits for few timers, and each slice is expanded only wh
     const isOwn = new Error("timer").stack?.includes("/decompress.ts");
     return setTimeout(() => {
       if (isOwn) timers += 1;
-      work(...values);
+      work(...(values as unknown[]));
     }, afterMs);
   });
   onTestFinished(() => spy.mockRestore());

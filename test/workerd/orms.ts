@@ -4,7 +4,8 @@ import { eq } from "drizzle-orm";
 import { drizzle, type DrizzleSqliteDODatabase } from "drizzle-orm/durable-sqlite";
 import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { int, sqliteTable, text } from "drizzle-orm/sqlite-core";
-import { type Generated, Kysely, Migrator, sql } from "kysely";
+import { type Generated, Kysely, sql } from "kysely";
+import { Migrator } from "kysely/migration";
 import { DODialect } from "kysely-do";
 import { Replicated } from "../../src/classes/replicated.ts";
 

@@ -28,7 +28,7 @@ function storageOver(storage: DurableObjectStorage): SqlNodeStorage {
 }
 
 test("hazard-46 the log reads the same as a plain list after any history of writes, failures and restarts", async () => {
-  const disagreements = await inObject((storage) => {
+  const disagreements = await inObject(async (storage) => {
     const found: unknown[] = [];
     const history = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const empty = storageOver(storage);
@@ -43,7 +43,7 @@ test("hazard-46 the log reads the same as a plain list after any history of writ
       });
       found.push(...steps.filter((next) => !model.take(next)));
     });
-    fc.assert(history, { numRuns: 100 });
+    await fc.assert(history, { numRuns: 100 });
     return found;
   });
   expect(disagreements).toEqual([]);
@@ -102,7 +102,7 @@ function storeIn(storage: DurableObjectStorage, options: StoreOptions = {}): Sto
 }
 
 test("the store behaves like the reference implementation, now and at past revisions, across restarts", async () => {
-  const faults = await inObject((storage) => {
+  const faults = await inObject(async (storage) => {
     const found: unknown[] = [];
     const history = fc.property(log, (steps) => {
       const expectations = new Expectations();
@@ -123,7 +123,7 @@ test("the store behaves like the reference implementation, now and at past revis
         }
       }
     });
-    fc.assert(history, { numRuns: 60 });
+    await fc.assert(history, { numRuns: 60 });
     return found;
   });
   expect(faults).toEqual([]);

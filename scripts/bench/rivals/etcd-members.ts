@@ -34,7 +34,7 @@ async function isLeader(origin: string): Promise<boolean> {
       headers: { "content-type": "application/json" },
       body: "{}",
     });
-    const { header, leader } = (await response.json()) as Status;
+    const { header, leader } = await response.json<Status>();
     return leader !== undefined && leader !== "0" && leader === header?.member_id;
   } catch {
     // It does not listen yet.

@@ -34,7 +34,7 @@ process.stderr.on("error", () => {});
 void run().catch(report);
 
 async function run(): Promise<void> {
-  requireNode();
+  requireNode(process.versions.node);
   // Node replaces the bytes of an argument that are not UTF-8 with U+FFFD.
   const broken = process.argv.slice(2).findIndex((word) => word.includes("\uFFFD"));
   if (broken >= 0) {

@@ -177,7 +177,7 @@ const readyMs = 120_000;
  * ```
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  requireNode();
+  requireNode(process.versions.node);
   const { config = findConfiguration(process.cwd()) ?? null } = options;
   const release = await build({ ...options, config });
   const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));

@@ -2,8 +2,7 @@
 
 const oldestMajor = 26;
 
-export function requireNode(): void {
-  const { node } = process.versions;
-  if (Number(node.split(".")[0]) < oldestMajor)
-    throw new Error(`durable-raft needs Node ${oldestMajor} or later, not ${node}. Update Node.`);
+export function requireNode(version: string): void {
+  if (Number(version.split(".")[0]) >= oldestMajor) return;
+  throw new Error(`durable-raft needs Node ${oldestMajor} or later, not ${version}. Update Node.`);
 }

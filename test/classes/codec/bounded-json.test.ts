@@ -4,9 +4,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { jsonUpTo } from "../../../src/classes/codec/bounded-json.ts";
 
-test("it is the usual JSON, and its limit is exact", () => {
+test("it is the usual JSON, and its limit is exact", async () => {
   const values = fc.anything({ withDate: true, withTypedArray: true, withBoxedValues: true, withSparseArray: true });
-  fc.assert(
+  await fc.assert(
     fc.property(
       values.filter((value) => value !== undefined),
       (value) => {

@@ -25,10 +25,10 @@ function inSameWorld<Result>(moment: Moment, work: () => Result): Result {
 const copy = (value: unknown): unknown => decodeValue(encodeValue(value, "It is"));
 
 describe("a copy", () => {
-  test("equals any value of JavaScript that the platform copies", () => {
+  test("equals any value of JavaScript that the platform copies", async () => {
     const options = { withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true };
     const anything = fc.anything({ ...options, withNullPrototype: false, withSparseArray: false });
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (value) => {
         expect(copy(value)).toEqual(value);
       }),

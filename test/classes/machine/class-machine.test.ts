@@ -48,13 +48,13 @@ class Node extends ClassNode {
   }
 }
 
-test("two nodes have the same state after the same random calls, and it is that of a plain object", () => {
+test("two nodes have the same state after the same random calls, and it is that of a plain object", async () => {
   const call = fc.oneof(
     fc.tuple(fc.constant("add"), fc.constantFrom("a", "b", "c"), fc.integer({ min: -5, max: 5 })),
     fc.tuple(fc.constant("draw")),
     fc.tuple(fc.constant("unknown")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { maxLength: 30 }), (given) => {
       const [one, other] = [new Node(), new Node()];
       const model = new Map<unknown, number>();

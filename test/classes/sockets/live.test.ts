@@ -200,12 +200,12 @@ function knownBy({ frames }: Reader): readonly unknown[] {
   }, []);
 }
 
-test("whatever happens to connections and nodes, each client knows all posts in their order", () => {
+test("whatever happens to connections and nodes, each client knows all posts in their order", async () => {
   const step = fc.oneof(
     { weight: 3, arbitrary: fc.record({ kind: fc.constant("post" as const), count: fc.integer({ min: 1, max: 90 }) }) },
     fc.record({ kind: fc.constantFrom("fill", "read", "move"), client: fc.nat(2) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), (steps) => {
       const nodes = [newNode(), newNode()];
       const clients = [0, 1, 2].map((place) => ({ at: place % 2, ...open(nodes[place % 2]!, { state: "texts" }) }));

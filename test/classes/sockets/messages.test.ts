@@ -83,7 +83,7 @@ const connect = (options: object) => connectTo({} as Target, upgrade, { topics: 
 
 test("a message or a connection's value is refused if JSON would lose a part of it", async () => {
   const lost = fc.constantFrom<unknown>(new Set([1]), new Map(), Promise.resolve(1), Number.NaN, new ArrayBuffer(1));
-  const property = fc.asyncProperty(fc.jsonValue(), lost, async (kept, part) => {
+  const property = fc.property(fc.jsonValue(), lost, async (kept, part) => {
     const [messages, value] = [filled([]), { kept, inner: [{ part }] }];
     expect(() => messages.send("topic", value, { timeMs: 0 })).toThrow("in `part`");
     for (const name of ["data", "present"]) await expect(connect({ [name]: value })).rejects.toThrow("in `part`");

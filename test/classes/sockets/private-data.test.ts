@@ -27,7 +27,7 @@ function reportedBefore(bytes: Uint8Array): Presence[] {
   return isPresent ? [{ topic: "room", id, data }] : [];
 }
 
-test("no client and no connected() gets the data of a connection, and all get its public value", () => {
+test("no client and no connected() gets the data of a connection, and all get its public value", async () => {
   const property = fc.property(fc.array(client, { minLength: 1, maxLength: 6 }), (clients) => {
     const sql = new NodeSql();
     const messages = new Messages(sql);
@@ -58,5 +58,5 @@ test("no client and no connected() gets the data of a connection, and all get it
     expect(framesAfter(null)).toEqual([expect.objectContaining({ connected: { room: expected } })]);
     expect(framesAfter(0).flatMap((frame) => (frame as { message: unknown[] }).message)).toEqual(expected);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

@@ -67,7 +67,7 @@ class Binding extends TestClass {
   }
 }
 
-test("a parameter that would lose its content is refused, unless the class is wrapped", () => {
+test("a parameter that would lose its content is refused, unless the class is wrapped", async () => {
   const lost = fc.constantFrom<unknown>({ a: 1 }, Promise.resolve(1), new Map(), new Blob([]), new Binding());
   const named = { toString: () => "named" };
   const kept = fc.constantFrom<unknown>("[object Object]", 1, null, true, new Date(0), new Uint8Array(1), named);
@@ -81,5 +81,5 @@ test("a parameter that would lose its content is refused, unless the class is wr
     const rows = node.sql.exec("SELECT 1 FROM t").toArray().length;
     expect([isRefused, rows]).toEqual(isLost && !isWrapped ? [true, 0] : [false, 1]);
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });

@@ -595,7 +595,7 @@ test("a cascade that fails deletes nothing, so that a method can delete its rows
   const node = new ClassNode(new Any([table, `${series(15)} INSERT INTO t SELECT i, nullif(i - 1, 0) FROM s`]));
   const deletions = [1, 13, 7, 1].map((id) => `DELETE FROM t WHERE id = ${id}`);
   expect(node.apply(write("run", ...deletions))).toMatchObject({
-    value: [expect.stringContaining("too many levels") as string, "done", "done", "done"],
+    value: [expect.stringContaining("triggers nested too deep") as string, "done", "done", "done"],
   });
   expect(exactRows(node.sql)).toEqual([]);
 });

@@ -89,7 +89,7 @@ test("whatever changes during the copy is there after a last update", async () =
   );
   const changes = fc.array(change, { maxLength: 60 });
   await fc.assert(
-    fc.asyncProperty(changes, changes, async (before, during) => {
+    fc.property(changes, changes, async (before, during) => {
       const left = [...during];
       const apply = (sql: Sql, [a, b, length]: readonly [number, string, number]): void => {
         if (length % 3 === 0) sql.exec("DELETE FROM items WHERE a = ?", a);

@@ -44,7 +44,7 @@ test.each(Object.entries(doors))(
   async (_, write) => {
     const raft = newClient();
     const steps = fc.array(fc.constantFrom(".b", "[1]"), { maxLength: 4 });
-    const law = fc.asyncProperty(fc.nat(lost.length - 1), steps, async (at, path) => {
+    const law = fc.property(fc.nat(lost.length - 1), steps, async (at, path) => {
       const nested = path.reduceRight<unknown>(
         (inner, step) => (step === ".b" ? { a: { c: [] }, b: inner } : [{}, inner]),
         lost[at],

@@ -195,7 +195,7 @@ async function expectLaw(law: Law, schema: StandardSchema, settle = (list: Any[]
   });
   const settled = (board: Any) => ({ ...board, open: settle(board.open), done: settle(board.done) });
   let keptHidden = 0;
-  const property = fc.asyncProperty(cards, cards, steps, fc.boolean(), async (open, done, chosen, hasIds) => {
+  const property = fc.property(cards, cards, steps, fc.boolean(), async (open, done, chosen, hasIds) => {
     const numbered = (card: Any, id: number) => ({
       ...((hasIds || law.hasFields) && { id }),
       ...card,
@@ -275,7 +275,7 @@ test("an update equals the change of the stored JSON for numbers that parse alik
   const schema = z.array(z.looseObject({ count: z.number() }));
   const rows = fc.array(fc.record({ count: fc.constant(5), one: number, all: fc.array(number, { maxLength: 2 }) }));
   return fc.assert(
-    fc.asyncProperty(rows, fc.constantFrom(...changes), fc.nat(2), async (stored, change, at) => {
+    fc.property(rows, fc.constantFrom(...changes), fc.nat(2), async (stored, change, at) => {
       const { json } = await updated(schema, stored, (value) => change(value, at, null));
       expect(json).toEqual(change(structuredClone(stored), at, null));
     }),
@@ -329,7 +329,7 @@ test.each(replacing)("with %s, an update equals the change of the stored JSON", 
     maxLength: 3,
   });
   return fc.assert(
-    fc.asyncProperty(values, steps, async (stored, chosen) => {
+    fc.property(values, steps, async (stored, chosen) => {
       const change = (first: Any) => chosen.reduce((value, [step, at]) => step(value, at, fresh), first);
       expect((await updated(schema, stored, change)).json).toEqual(change(stored));
     }),
@@ -344,7 +344,7 @@ test("an update equals the change of the stored JSON for leaves that read alike,
   const changes = fc.constantFrom(...listChanges.filter((_, kind) => kind !== 1 && kind !== 3));
   let kept = 0;
   await fc.assert(
-    fc.asyncProperty(lists, changes, fc.nat(5), fc.constantFrom("free", "pro"), async (stored, change, at, fresh) => {
+    fc.property(lists, changes, fc.nat(5), fc.constantFrom("free", "pro"), async (stored, change, at, fresh) => {
       const result = await updated(schema, stored, (list) => change(list, at, fresh)).catch((error: unknown) => {
         if (!hasCode(error, "hidden_data")) throw error;
       });

@@ -54,7 +54,7 @@ test("each entry is the one that `get` returns at one revision, although keys ch
       entries: new Map([...alone, ["changing", await raft.get("changing")], [key, await raft.get(key)]]),
     };
   };
-  const law = fc.asyncProperty(keyLists, fc.boolean(), async (keys, isPast) => {
+  const law = fc.property(keyLists, fc.boolean(), async (keys, isPast) => {
     let state = await change();
     const { revision } = state;
     if (isPast) await change();

@@ -143,7 +143,7 @@ test.each(kinds)(
     const urls: URL[] = [];
     const raft = newClient(urls);
     let count = 0;
-    const law = fc.asyncProperty(cases, async ({ stored, own, others, options }) => {
+    const law = fc.property(cases, async ({ stored, own, others, options }) => {
       const shelf = open(raft, `${(count += 1)}/`);
       await commit(raft, shelf, stored);
       urls.length = 0;
@@ -164,7 +164,7 @@ test.each(kinds)(
   async (_, open, cases) => {
     const raft = newClient();
     let count = 0;
-    const law = fc.asyncProperty(cases, async ({ stored, own, others, options }) => {
+    const law = fc.property(cases, async ({ stored, own, others, options }) => {
       const shelf = open(raft, `${(count += 1)}/`);
       await commit(raft, shelf, stored);
       let interference: Promise<void> | undefined;

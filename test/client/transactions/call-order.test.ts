@@ -88,7 +88,7 @@ function model(state: Record<string, number>, { kind, name, number }: Call): unk
 
 test("calls that are awaited together read and store what they would one by one, whatever they wait for", async () => {
   let runs = 0;
-  const law = fc.asyncProperty(fc.array(call, { minLength: 2, maxLength: 8 }), async (calls) => {
+  const law = fc.property(fc.array(call, { minLength: 2, maxLength: 8 }), async (calls) => {
     const [prefix, state] = [`${(runs += 1)}/`, { a: 7 }];
     await raft.put(`${prefix}a`, "7");
     const results = await raft.transaction(async (tx) => {

@@ -53,7 +53,7 @@ const caller = fc.record({
 
 test("concurrent transactions that read a key through the client act as they would one by one", async () => {
   let runs = 0;
-  const law = fc.asyncProperty(fc.nat(2), fc.array(caller, { minLength: 2, maxLength: 5 }), async (first, callers) => {
+  const law = fc.property(fc.nat(2), fc.array(caller, { minLength: 2, maxLength: 5 }), async (first, callers) => {
     const prefix = `outside ${(runs += 1)}/`;
     await raft.put(`${prefix}a`, "0");
     if (first > 0) await raft.putJson(`${prefix}n`, first);
@@ -88,7 +88,7 @@ async function whileBusy<Result>(prefix: string, poll: () => Promise<unknown>, w
 test("a transaction that only writes a busy key commits, although other code of its client polls that key", async () => {
   let runs = 0;
   const scene = [fc.constantFrom(...readNames), fc.constantFrom("put", "increment"), fc.nat(1500)] as const;
-  const law = fc.asyncProperty(...scene, async (read, write, workMs) => {
+  const law = fc.property(...scene, async (read, write, workMs) => {
     const prefix = `busy ${(runs += 1)}/`;
     const work = async (tx: Transaction): Promise<void> => {
       await later(workMs);

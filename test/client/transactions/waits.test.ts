@@ -73,7 +73,7 @@ function callsIn(tx: Transaction, prefix: string): (one: Call) => Promise<unknow
 test("a transaction whose functions, schemas and streams read it commits all its writes, or names a key and writes nothing", async () => {
   const outcomes = new Set<boolean>();
   let runs = 0;
-  const law = fc.asyncProperty(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
+  const law = fc.property(fc.array(call, { minLength: 1, maxLength: 6 }), async (calls) => {
     const prefix = `waits ${(runs += 1)}/`;
     await Promise.all([raft.put(`${prefix}a`, "1"), raft.put(`${prefix}b`, "1")]);
     const work = async (tx: Transaction): Promise<void> => {

@@ -27,7 +27,7 @@ const call = fc.record({
 
 test("calls that are made together take effect in their order, however long each request takes", async () => {
   let runs = 0;
-  const law = fc.asyncProperty(fc.array(call, { minLength: 2, maxLength: 6 }), async (made) => {
+  const law = fc.property(fc.array(call, { minLength: 2, maxLength: 6 }), async (made) => {
     const [key, delays] = [`${(runs += 1)}/`, made.map(({ turns }) => turns)];
     const fetch: Fetch = async (input, init) => {
       for (let left = delays.shift() ?? 0; left > 0; left -= 1) await new Promise((resolve) => setImmediate(resolve));
@@ -40,7 +40,7 @@ test("calls that are made together take effect in their order, however long each
     const writesBefore = reads.map((at) => kinds.slice(0, at).findLastIndex((kind) => kind !== "get"));
     expect(reads.map((at) => results[at])).toEqual(writesBefore.map((at) => (at < 0 ? null : String(at))));
   });
-  await expect(fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 })).resolves.toBeUndefined();
+  await expect(await fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 })).resolves.toBeUndefined();
 });
 
 test("a stream that never ends holds later calls back only until its timeout", async () => {

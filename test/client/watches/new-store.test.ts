@@ -50,7 +50,7 @@ const scene = fc.record({
   outages: fc.array(fc.constantFrom("cut", "lag", "anew"), { minLength: 1, maxLength: 3 }),
 });
 
-test.concurrent.for(fc.sample(scene, { seed: 1, numRuns: isLong ? 100 : 16 }))(
+test.concurrent.for(await fc.sample(scene, { seed: 1, numRuns: isLong ? 100 : 16 }))(
   "a watch starts over exactly when its store has begun anew: %j",
   async ({ initial, consistency, before, outages }) => {
     const deployment = new Deployment();

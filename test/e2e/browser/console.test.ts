@@ -240,7 +240,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   test("puts back a folder of an earlier revision, and keeps what was written since", async () => {
     for (const key of ["past/a", "past/b"]) await put(key, "then");
     const deletion = await fetch(new URL("/v1/kv?prefix=past/", cluster.url), { method: "DELETE" });
-    const { revision } = (await deletion.json()) as { readonly revision: number };
+    const { revision } = await deletion.json<{ readonly revision: number }>();
     await put("past/b", "now");
     const page = await open(`#/data?prefix=past/&revision=${revision - 1}`);
     await page.getByRole("button", { name: "Put all back…" }).click();
@@ -377,7 +377,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       method: "POST",
       body: JSON.stringify({ name: "guest", role: "reader", prefixes: ["shop/"] }),
     });
-    const { token } = (await create.json()) as { readonly token: string };
+    const { token } = await create.json<{ readonly token: string }>();
     const page = await open("openapi.json");
     // A deployment lets nobody in without a token, as opposed to this cluster.
     await page.route("**/v1/token", (route) =>
@@ -412,7 +412,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   test("shows who holds a lock and who waits for it, and releases it", async () => {
     const take = (query: string, client: string): Promise<Response> =>
       fetch(new URL(`/v1/locks/team%2Fdeploy?${query}`, cluster.url), { method: "POST", body: client });
-    const { token } = (await (await take("ttl=60s", "ada")).json()) as { readonly token: number };
+    const { token } = await (await take("ttl=60s", "ada")).json<{ readonly token: number }>();
     const waiting = take("ttl=60s&wait=60s", "grace");
     const page = await open("#/coordination");
     const row = page.getByRole("row", { name: /^team\/deploy/ });
@@ -522,7 +522,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       const body = JSON.stringify({ fault: "stopped" });
       await fetch(new URL(`/_durable-raft/nodes/${group}/${node}`, cluster.url), { method: "POST", body });
     }
-    const state = (await (await fetch(new URL(`/v1/groups/${group}/cluster`, cluster.url))).json()) as object;
+    const state = await (await fetch(new URL(`/v1/groups/${group}/cluster`, cluster.url))).json<object>();
     const page = await open("#/groups");
     await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, quiescent } }));
     await page.evaluate(`location.hash = "#/cluster?group=${group}"`);
@@ -556,7 +556,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   });
 
   test("keeps the buttons of a node on one line, and shows no round trip until it is known", async () => {
-    const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as { nodes: object[] };
+    const state = await (await fetch(new URL("/v1/cluster", cluster.url))).json<{ nodes: object[] }>();
     const nodes = state.nodes.map((node) => ({ ...node, version: "0.1.0+667384c9", round_trip_ms: 0 }));
     const page = await open("#/groups", { viewport: { width: 1024, height: 740 } });
     await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, nodes } }));
@@ -571,7 +571,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   });
 
   test("loads the library of its charts, and draws them for a group that is awake", async () => {
-    const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as object;
+    const state = await (await fetch(new URL("/v1/cluster", cluster.url))).json<object>();
     const page = await open("#/groups");
     await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, quiescent: false } }));
     await page.evaluate('location.hash = "#/cluster"');
@@ -598,7 +598,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   });
 
   test("draws an idle group without further requests, and offers no tour where Live is missing", async () => {
-    const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as object;
+    const state = await (await fetch(new URL("/v1/cluster", cluster.url))).json<object>();
     const page = await open("openapi.json");
     await page.clock.install();
     await page.route("**/_durable-raft/**", (route) => route.fulfill({ status: 404 }));

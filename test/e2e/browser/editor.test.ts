@@ -181,7 +181,7 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
   test("keeps an edit through an outage", async () => {
     await put("stormy", "one");
     let hasOutage = false;
-    const status = (await (await fetch(urlOf("cluster"))).json()) as { readonly health: object };
+    const status = await (await fetch(urlOf("cluster"))).json<{ readonly health: object }>();
     const error = { code: "no_leader", message: "No leader.", ambiguous: false };
     const prepare = async (blank: Page): Promise<void> => {
       const down = { ...status, health: { ...status.health, available: false } };
@@ -244,7 +244,10 @@ describe.skipIf(isBrowserMissing)("the editor", () => {
     await write("law", stored);
     const page = await open("#/data?prefix=law&key=law");
     await click(page, "Edit");
-    const steps = [{ theirs: undefined, answer: "replace" } as const, ...fc.sample(step, { numRuns: 11, seed: 7 })];
+    const steps = [
+      { theirs: undefined, answer: "replace" } as const,
+      ...(await fc.sample(step, { numRuns: 11, seed: 7 })),
+    ];
     for (const [at, { theirs, answer }] of steps.entries()) {
       const retype = (text: string): string => text.replace(/word\d+/, `word${2 * at + 1}`);
       await fieldOf(page).fill(retype(await fieldOf(page).inputValue()));
@@ -299,7 +302,7 @@ describe.skipIf(isBrowserMissing)("an open key", () => {
 
   test("notices an outage, a stopped server and their end while it follows the key", async () => {
     await put("unheard", "one");
-    const status = (await (await fetch(urlOf("cluster"))).json()) as { readonly health: object };
+    const status = await (await fetch(urlOf("cluster"))).json<{ readonly health: object }>();
     const page = await open("#/data?prefix=unheard&key=unheard", { prepare: (blank) => blank.clock.install() });
     await page.getByRole("button", { name: "Edit" }).waitFor();
     const notices = async (): Promise<string[]> => {

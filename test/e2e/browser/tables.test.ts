@@ -24,7 +24,7 @@ async function run(group: string, ...statements: string[]): Promise<unknown[][]>
     body: JSON.stringify(statements),
   });
   if (!response.ok) throw new Error(await response.text());
-  return (await response.json()) as unknown[][];
+  return await response.json<unknown[][]>();
 }
 
 beforeAll(async () => {

@@ -41,7 +41,7 @@ async function post(path: string, body: unknown, worker = consumer): Promise<Res
 }
 
 async function call(method: string, ...parameters: unknown[]): Promise<Answer> {
-  return (await (await post("/call", { binding: "RAFT", method, parameters })).json()) as Answer;
+  return await (await post("/call", { binding: "RAFT", method, parameters })).json<Answer>();
 }
 
 /** What a call gives. */
@@ -68,7 +68,7 @@ const bytes = (text: string): { readonly bytes: readonly number[] } => ({ bytes:
 test("a Worker with an old compatibility date still learns the code", async () => {
   const old = await cluster.addressOf("old-consumer");
   const answer = await post("/call", { binding: "RAFT", method: "keepAlive", parameters: ["7"] }, old);
-  const { threw } = (await answer.json()) as Answer;
+  const { threw } = await answer.json<Answer>();
   expect(threw?.["message"]).toMatch(/^(?:RaftError: )?lease_not_found: /);
 });
 
@@ -305,11 +305,11 @@ describe.each([
   });
 
   test("a lock lets one client in after the other, with rising tokens", async () => {
-    const outcomes = (await Promise.all(Array.from({ length: 8 }, async () => (await post("/lock", {})).json()))) as {
-      held: boolean;
-      token: number;
-      released: boolean;
-    }[];
+    const outcomes = await Promise.all(
+      Array.from({ length: 8 }, async () =>
+        (await post("/lock", {})).json<{ held: boolean; token: number; released: boolean }>(),
+      ),
+    );
     expect(outcomes.every(({ held, released }) => held && released)).toBe(true);
     expect(new Set(outcomes.map(({ token }) => token)).size).toBe(8);
     expect(await given("getText", "counted")).toBe("8");

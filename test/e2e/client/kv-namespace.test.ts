@@ -50,14 +50,14 @@ afterAll(async () => {
 
 test("every step comes to the same", async () => {
   const response = await fetch(new URL("/steps", consumer));
-  const { workers, raft } = (await response.json()) as Record<"workers" | "raft", Outcome[]>;
+  const { workers, raft } = await response.json<Record<"workers" | "raft", Outcome[]>>();
   expect(raft.length).toBeGreaterThan(80);
   expect(raft).toEqual(workers);
 });
 
 test("what is put there is in the group and behind the prefix that the binding names, with its end", async () => {
   const listed = await fetch(new URL("/v1/kv?prefix=first/&limit=1000", cluster.url));
-  const { items } = (await listed.json()) as { items: { key: string; lease?: string; metadata?: unknown }[] };
+  const { items } = await listed.json<{ items: { key: string; lease?: string; metadata?: unknown }[] }>();
   expect(items.find(({ key }) => key === "first/a")).toMatchObject({ value: "text" });
   const lease = items.find(({ key }) => key === "first/b")?.lease;
   const left = await fetch(new URL(`/v1/leases/${lease}`, cluster.url));
@@ -75,7 +75,7 @@ test("a list fills its pages without the keys of once, unless its prefix asks fo
   for (const name of ["x", "y", "z"]) await raft.once(name, {}, () => 1);
   const pages = async (options: object): Promise<string[]> => {
     const response = await fetch(new URL("/list", consumer), { method: "POST", body: JSON.stringify(options) });
-    const { keys, cursor } = (await response.json()) as { keys: { name: string }[]; cursor?: string };
+    const { keys, cursor } = await response.json<{ keys: { name: string }[]; cursor?: string }>();
     return [keys.map(({ name }) => name).join(), ...(cursor === undefined ? [] : await pages({ ...options, cursor }))];
   };
   expect(await pages({})).toEqual(["A,_raft0,a,b,c"]);
@@ -94,7 +94,7 @@ test("a value that is too long for a command is refused in the words of Workers 
 });
 
 test("kvNamespace converts the arguments that RPC cannot send", async () => {
-  const [workers, raft] = (await (await fetch(new URL("/converted", consumer))).json()) as unknown[][];
+  const [workers, raft] = await (await fetch(new URL("/converted", consumer))).json<unknown[][]>();
   expect(raft).toEqual(workers);
   expect(raft?.at(-1)).toEqual([{ cents: 999 }, { a: 1 }, 9.99]);
 });

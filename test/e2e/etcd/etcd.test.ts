@@ -17,7 +17,7 @@ afterAll(() => cluster.stop());
 
 async function call(method: string, body: unknown): Promise<Json> {
   const response = await fetch(new URL(`/v3/${method}`, cluster.url), { method: "POST", body: JSON.stringify(body) });
-  return (await response.json()) as Json;
+  return await response.json<Json>();
 }
 
 const put = (key: string, value: string): Promise<Json> => call("kv/put", { key: btoa(key), value: btoa(value) });

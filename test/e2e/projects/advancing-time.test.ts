@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const timesAt = async (path: string): Promise<number[]> => (await (await cluster.fetch(path)).json()) as number[];
+const timesAt = async (path: string): Promise<number[]> => await (await cluster.fetch(path)).json<number[]>();
 const daysAt = async (path: string, sinceMs: number): Promise<number[]> =>
   (await timesAt(path)).map((timeMs) => Math.abs(Number(((timeMs - sinceMs) / day).toFixed(2))));
 

@@ -23,7 +23,7 @@ afterAll(() => miniflare.dispose());
 const url = await miniflare.unsafeGetDirectURL("twins");
 
 async function ask(...order: unknown[]): Promise<{ value?: unknown; error?: string }> {
-  return (await (await fetch(url, { method: "POST", body: JSON.stringify(order) })).json()) as object;
+  return await (await fetch(url, { method: "POST", body: JSON.stringify(order) })).json<object>();
 }
 
 const bindings = ["data", "bucket", "savedBucket", "kv", "namespace", "stub", "upload", "env"];

@@ -299,7 +299,7 @@ async function fillSessions(origin: string, { sessions, lifetimeMs, largeLines }
       method: "POST",
       body: JSON.stringify({ ttl: `${lifetimeMs}ms` }),
     });
-    const { id } = (await opened.json()) as { id: string };
+    const { id } = await opened.json<{ id: string }>();
     await writeLines(origin, largeLines, () => line, { "idempotency-session": id, "idempotency-key": "batch" });
   }
 }

@@ -104,7 +104,7 @@ test("every member of a generated request and its response is as with a plain ob
     reading: "r2",
   };
   await fc.assert(
-    fc.asyncProperty(exchanges, async (exchange) => {
+    fc.property(exchanges, async (exchange) => {
       const [found, wanted] = await tellAll((kind) => tell(kind, "exchange", exchange));
       expect(found).toEqual(wanted);
     }),

@@ -59,7 +59,7 @@ test("responses, requests, headers, blobs and errors pass to a method and back, 
       fc.tuple(fc.constantFrom(...Object.keys(containers)), fc.array(tie("plan"), { minLength: 1, maxLength: 3 })),
     ),
   }));
-  const drawn = fc.sample(fc.tuple(plan, fc.boolean()), { seed: 1, numRuns: isLong ? 300 : 15 });
+  const drawn = await fc.sample(fc.tuple(plan, fc.boolean()), { seed: 1, numRuns: isLong ? 300 : 15 });
   for (const input of [[["twice", names], false], ...drawn]) {
     const [found, wanted] = await tellAll("values", input);
     expect({ input, found }).toEqual({ input, found: wanted });

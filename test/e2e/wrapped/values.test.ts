@@ -34,8 +34,11 @@ const nested = fc.tuple(
   fc.array(fc.constantFrom(...within), { minLength: 1, maxLength: 3 }),
 );
 
-describe.each(Object.keys(settings))("as with a plain object, with the %s settings", (worker) => {
-  const values = [...alone({ ...errors, ...others }), ...fc.sample(nested, { seed: 1, numRuns: isLong ? 500 : 25 })];
+describe.each(Object.keys(settings))("as with a plain object, with the %s settings", async (worker) => {
+  const values = [
+    ...alone({ ...errors, ...others }),
+    ...(await fc.sample(nested, { seed: 1, numRuns: isLong ? 500 : 25 })),
+  ];
   const thrown = alone({ ...errors, ...onlyThrown });
 
   test.each<[string, string, readonly Sample[]]>([
@@ -51,7 +54,7 @@ describe.each(Object.keys(settings))("as with a plain object, with the %s settin
     const url = await miniflare.unsafeGetDirectURL(worker);
     for (const sample of samples) {
       const response = await fetch(url, { method: "POST", body: JSON.stringify({ way, sample, name }) });
-      const [plain, wrapped] = (await response.json()) as unknown[];
+      const [plain, wrapped] = await response.json<unknown[]>();
       expect({ sample, plain }).not.toHaveProperty("plain.failed");
       expect({ sample, found: wrapped }).toEqual({ sample, found: plain });
     }
@@ -63,7 +66,7 @@ test.each([900, 1100, 3000, 4700, 9000])(
   async (bytes) => {
     const body = JSON.stringify({ way: "size", sample: [String(bytes), []], name: `size ${bytes}` });
     const response = await fetch(await miniflare.unsafeGetDirectURL("recent"), { method: "POST", body });
-    const [plain, wrapped] = (await response.json()) as [number, number];
+    const [plain, wrapped] = await response.json<[number, number]>();
     expect(Math.abs(wrapped / plain - 1)).toBeLessThan(0.2);
   },
 );

@@ -145,7 +145,7 @@ test("commands without idempotency keys take effect once and in their order, wha
   const commands = ["0", "1", "2", "3"];
   const rounds = fc.array(fc.array(fate, { minLength: commands.length, maxLength: commands.length }), { maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(rounds, async (fates) => {
+    fc.property(rounds, async (fates) => {
       const log: string[] = [];
       batches = [];
       answerWith((command) => {

@@ -112,13 +112,13 @@ describe("the alarm", () => {
     expect(alarms[1]).toBe(500_150);
   });
 
-  test("always comes in the future and by the deadline, and counts how often it was set", () => {
+  test("always comes in the future and by the deadline, and counts how often it was set", async () => {
     const event = fc.record({
       passedMs: fc.double({ min: 0, max: 400, noNaN: true }),
       deadlineMs: fc.double({ min: -100, max: 500, noNaN: true }),
       fires: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event), (events) => {
         alarms = [];
         const armedBefore = timer.armed;

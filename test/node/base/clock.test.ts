@@ -36,8 +36,8 @@ test("what it calls a moment is translated to what the system will call it", () 
   expect(clock.toSystemMs(inHalfASecond)).toBe(9500);
 });
 
-test("it never goes back, and passes as much time as the system between two readings that rise", () => {
-  fc.assert(
+test("it never goes back, and passes as much time as the system between two readings that rise", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: -5000, max: 5000 })), (steps) => {
       const system = { timeMs: 1_000_000 };
       const clock = clockOf(system);

@@ -16,16 +16,16 @@ const outcome: fc.Arbitrary<CallOutcome> = fc.oneof(
   }),
 );
 
-test("outcomes round-trip", () => {
-  fc.assert(
+test("outcomes round-trip", async () => {
+  await fc.assert(
     fc.property(fc.array(outcome), (given) => {
       expect(decodeOutcomes(encodeOutcomes(given))).toEqual(given);
     }),
   );
 });
 
-test("invalid bytes throw nothing but a MalformedError", () => {
-  fc.assert(
+test("invalid bytes throw nothing but a MalformedError", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (given) => {
       expect(["decoded", "malformed"]).toContain(resultOf(given));
     }),

@@ -41,16 +41,16 @@ const answer: fc.Arbitrary<BundledAnswer> = fc.record({
   ),
 });
 
-test("calls round-trip", () => {
-  fc.assert(
+test("calls round-trip", async () => {
+  await fc.assert(
     fc.property(fc.array(call), (calls) => {
       expect(decodeBundle(encodeBundle(calls))).toEqual(calls);
     }),
   );
 });
 
-test("answers round-trip", () => {
-  fc.assert(
+test("answers round-trip", async () => {
+  await fc.assert(
     fc.property(answer, (given) => {
       expect(decodeBundledAnswer(encodeBundledAnswer(given))).toEqual(given);
     }),
@@ -60,8 +60,8 @@ test("answers round-trip", () => {
 test.each([
   ["calls", decodeBundle],
   ["an answer", decodeBundledAnswer],
-])("invalid bytes of %s throw nothing but a MalformedError", (_, decode) => {
-  fc.assert(
+])("invalid bytes of %s throw nothing but a MalformedError", async (_, decode) => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (given) => {
       expect(["decoded", "malformed"]).toContain(resultOf(() => decode(given)));
     }),

@@ -6,8 +6,8 @@ import { addChecksum, addPage, emptyChecksum } from "../../../src/node/transport
 
 const page = fc.uint8Array({ minLength: 1, maxLength: 40 });
 
-test("differs when any one bit does", () => {
-  fc.assert(
+test("differs when any one bit does", async () => {
+  await fc.assert(
     fc.property(page, fc.nat(), fc.nat({ max: 7 }), (bytes, at, bit) => {
       const spoilt = bytes.slice();
       spoilt[at % bytes.length]! ^= 1 << bit;
@@ -16,8 +16,8 @@ test("differs when any one bit does", () => {
   );
 });
 
-test("is a number of 32 bits, the same for the same bytes wherever they lie", () => {
-  fc.assert(
+test("is a number of 32 bits, the same for the same bytes wherever they lie", async () => {
+  await fc.assert(
     fc.property(page, fc.nat({ max: 7 }), (bytes, offset) => {
       const moved = new Uint8Array(offset + bytes.length);
       moved.set(bytes, offset);

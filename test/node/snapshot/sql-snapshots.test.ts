@@ -118,8 +118,8 @@ function begin(from: Node, to: Node): void {
 }
 
 describe("a cut", () => {
-  test("is the state at its moment, whatever is written meanwhile, and leaves nothing behind", () => {
-    fc.assert(
+  test("is the state at its moment, whatever is written meanwhile, and leaves nothing behind", async () => {
+    await fc.assert(
       fc.property(
         fc.array(write, { maxLength: 40 }),
         fc.array(event, { maxLength: 80 }),
@@ -156,8 +156,8 @@ describe("a cut", () => {
     );
   });
 
-  test("that is bare has the same pages, and writes nothing", () => {
-    fc.assert(
+  test("that is bare has the same pages, and writes nothing", async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.constantFrom(1, 40, 5000), (writes, maxBytes) => {
         const [from, to] = [newNode(), newNode()];
         for (const each of writes) if (typeof each !== "string") perform(from.sql, each);
@@ -173,8 +173,8 @@ describe("a cut", () => {
     );
   });
 
-  test("does not change what the same writes lead to", () => {
-    fc.assert(
+  test("does not change what the same writes lead to", async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 60 }), fc.nat({ max: 60 }), (writes, opened) => {
         const [cut, plain] = [newNode(), newNode()];
         for (const [position, each] of writes.entries()) {
@@ -311,11 +311,11 @@ describe("a staging", () => {
     expect(node.store.staging()?.sequence).toBe(0);
   });
 
-  test("takes no bytes that are no page", () => {
+  test("takes no bytes that are no page", async () => {
     const node = newNode();
     node.store.beginStaging("cut", snapshot, tables);
     const good = encodePage([{ table: "one", columns: ["key", "value", "more"], rows: [[null, 1, "x"]] }], 10);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: good.length - 1 }), (length) => {
         expect(() => node.store.stage({ bytes: good.slice(0, length), done: false }, 1)).toThrow(MalformedError);
       }),

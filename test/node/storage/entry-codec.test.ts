@@ -34,8 +34,8 @@ function readable(bytes: Uint8Array): boolean {
 }
 
 describe("entries as bytes", () => {
-  test("come back as they were", () => {
-    fc.assert(
+  test("come back as they were", async () => {
+    await fc.assert(
       fc.property(consecutiveEntries, (entries) => {
         expect(decode(encode(entries))).toEqual(entries);
       }),
@@ -96,10 +96,10 @@ describe("entries as bytes", () => {
     expect(decode(bytes)[0]?.data.buffer).toBe(bytes.buffer);
   });
 
-  test("are refused when anything is wrong with them, and in no other way", () => {
+  test("are refused when anything is wrong with them, and in no other way", async () => {
     const broken = consecutiveEntries.chain((entries) => damaged(encode(entries)));
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(broken, fc.uint8Array({ maxLength: 80 })), (bytes) => {
         if (!readable(bytes)) refused += 1;
       }),

@@ -99,9 +99,9 @@ describe("the identity of a storage", () => {
     expect(draw()).not.toBe(draw());
   });
 
-  test("has sixteen digits, whatever was drawn", () => {
+  test("has sixteen digits, whatever was drawn", async () => {
     const chance = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(chance, (drawn) => {
         const { storageId } = newIdentity({ group: "g", node: "n1" }, "f00d", () => drawn);
         expect(storageId).toMatch(/^[0-9a-f]{16}$/);

@@ -43,7 +43,7 @@ class Caller {
 test("with up to four peers, one that responds never waits for its first call, and six calls are never exceeded", async () => {
   const action = fc.record({ kind: fc.constantFrom("peer", "peer", "other", "answered", "silent"), which: fc.nat(11) });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 1, max: 4 }),
       fc.array(action, { maxLength: 60, size: "max" }),
       async (peers, actions) => {

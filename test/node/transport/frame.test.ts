@@ -34,9 +34,9 @@ function tryDecode(bytes: Uint8Array): Frame | "malformed" | "version" {
 }
 
 describe("a frame", () => {
-  test("comes back as it was, whatever it carries", () => {
+  test("comes back as it was, whatever it carries", async () => {
     const kinds = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(frame, (sent) => {
         for (const { type } of sent.messages) kinds.add(type);
         expect(decodeFrame(encodeFrame(sent))).toEqual(sent);
@@ -208,9 +208,12 @@ describe("the form of a frame, on which nodes with older and newer code rely", (
 
 describe("what is not a frame", () => {
   /** Counts how the decoding of such bytes ends. */
-  function count(inputs: fc.Arbitrary<Uint8Array>, numRuns: number): Record<"malformed" | "version" | "frame", number> {
+  async function count(
+    inputs: fc.Arbitrary<Uint8Array>,
+    numRuns: number,
+  ): Promise<Record<"malformed" | "version" | "frame", number>> {
     const ends = { malformed: 0, version: 0, frame: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(inputs, (bytes) => {
         const result = tryDecode(bytes);
         ends[typeof result === "string" ? result : "frame"] += 1;
@@ -222,8 +225,8 @@ describe("what is not a frame", () => {
     return ends;
   }
 
-  test("is refused, and in no other way, when bytes were damaged on their way", () => {
-    const ends = count(
+  test("is refused, and in no other way, when bytes were damaged on their way", async () => {
+    const ends = await count(
       frame.chain((sent) => damaged(encodeFrame(sent))),
       4000,
     );
@@ -231,10 +234,10 @@ describe("what is not a frame", () => {
     expect(ends.version).toBeGreaterThan(0);
   });
 
-  test("is refused, and in no other way, when it is noise after a right beginning", () => {
+  test("is refused, and in no other way, when it is noise after a right beginning", async () => {
     const beginnings = [new Uint8Array(0), empty.subarray(0, 3), empty.subarray(0, -4)];
     const noise = fc.tuple(fc.constantFrom(...beginnings), fc.uint8Array({ maxLength: 120 }));
-    const ends = count(
+    const ends = await count(
       noise.map(([beginning, bytes]) => Uint8Array.from([...beginning, ...bytes])),
       4000,
     );

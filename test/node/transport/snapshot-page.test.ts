@@ -41,16 +41,16 @@ const answer: fc.Arbitrary<PageAnswer> = fc.record({
 describe("a page", () => {
   const sent = frame("n1", "n2", [message]);
 
-  test("comes out as it went in", () => {
-    fc.assert(
+  test("comes out as it went in", async () => {
+    await fc.assert(
       fc.property(part, (given) => {
         expect(decodeSnapshotPage(encodeSnapshotPage(sent, given))).toEqual({ frame: sent, part: given });
       }),
     );
   });
 
-  test("is refused when it is cut short, goes on, or is anything else", () => {
-    fc.assert(
+  test("is refused when it is cut short, goes on, or is anything else", async () => {
+    await fc.assert(
       fc.property(part, fc.nat(), (given, length) => {
         const bytes = encodeSnapshotPage(sent, given);
         expect(() => decodeSnapshotPage(bytes.slice(0, length % bytes.length))).toThrow(MalformedError);
@@ -59,8 +59,8 @@ describe("a page", () => {
     );
   });
 
-  test("that is spoilt in any byte is refused or read, and never breaks the reader", () => {
-    fc.assert(
+  test("that is spoilt in any byte is refused or read, and never breaks the reader", async () => {
+    await fc.assert(
       fc.property(part, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const bytes = encodeSnapshotPage(sent, given);
         bytes[at % bytes.length]! ^= change;
@@ -70,8 +70,8 @@ describe("a page", () => {
     );
   });
 
-  test("of another version is distinguished from invalid bytes", () => {
-    const bytes = encodeSnapshotPage(sent, fc.sample(part, 1)[0]!);
+  test("of another version is distinguished from invalid bytes", async () => {
+    const bytes = encodeSnapshotPage(sent, (await fc.sample(part, { numRuns: 1 }))[0]!);
     bytes[2] = 9;
     expect(() => decodeSnapshotPage(bytes)).toThrow(FrameVersionError);
   });
@@ -80,15 +80,15 @@ describe("a page", () => {
     ["no message", []],
     ["another message", [reply]],
     ["two messages", [message, message]],
-  ] as const)("carries one message, that of its snapshot, and not %s", (_, messages) => {
-    const bytes = encodeSnapshotPage(frame("n1", "n2", messages), fc.sample(part, 1)[0]!);
+  ] as const)("carries one message, that of its snapshot, and not %s", async (_, messages) => {
+    const bytes = encodeSnapshotPage(frame("n1", "n2", messages), (await fc.sample(part, { numRuns: 1 }))[0]!);
     expect(() => decodeSnapshotPage(bytes)).toThrow(MalformedError);
   });
 });
 
 describe("an answer", () => {
-  test("comes out as it went in", () => {
-    fc.assert(
+  test("comes out as it went in", async () => {
+    await fc.assert(
       fc.property(answer, (given) => {
         const sent = frame("n2", "n1", given.messages);
         expect(decodePageAnswer(encodePageAnswer(sent, given))).toEqual({ frame: sent, answer: given });
@@ -96,8 +96,8 @@ describe("an answer", () => {
     );
   });
 
-  test("is refused when it is cut short or goes on", () => {
-    fc.assert(
+  test("is refused when it is cut short or goes on", async () => {
+    await fc.assert(
       fc.property(answer, fc.nat(), (given, length) => {
         const bytes = encodePageAnswer(frame("n2", "n1", given.messages), given);
         expect(() => decodePageAnswer(bytes.slice(0, length % bytes.length))).toThrow(MalformedError);

@@ -49,11 +49,11 @@ describe("a term", () => {
 });
 
 describe("the entries of an append", () => {
-  test("as any leader has them are believed", () => {
+  test("as any leader has them are believed", async () => {
     const rising = fc
       .array(fc.integer({ min: 1, max: 9 }), { maxLength: 5 })
       .map((terms) => terms.toSorted((a, b) => a - b));
-    fc.assert(
+    await fc.assert(
       fc.property(rising, fc.nat(5), (terms, ahead) => {
         const term = (terms.at(-1) ?? 1) + ahead;
         expect(messageError(appendOf(terms, terms[0] ?? 1, term), term)).toBeNull();

@@ -46,8 +46,8 @@ function answers(
   return told;
 }
 
-test("the registers in memory", () => {
-  fc.assert(
+test("the registers in memory", async () => {
+  await fc.assert(
     fc.property(writes, (list) => {
       const cells = new Cells();
       const told = cells.transaction(() => answers(new RegisterMachine(cells), registerLanguage, list));
@@ -56,8 +56,8 @@ test("the registers in memory", () => {
   );
 });
 
-test("the key-value store on SQLite", () => {
-  fc.assert(
+test("the key-value store on SQLite", async () => {
+  await fc.assert(
     fc.property(writes, (list) => {
       const sql = new NodeSql();
       const told = answers(new KeyValueMachine(sql), keyValueLanguage, list);

@@ -139,8 +139,8 @@ describe("reading", () => {
     expect(() => read(json)).toThrow(StatusError);
   });
 
-  test("refuses each value of a wrong type with a StatusError", () => {
-    fc.assert(
+  test("refuses each value of a wrong type with a StatusError", async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...Object.keys(nothing)), fc.jsonValue(), (field, value) => {
         expect(outcome(JSON.stringify({ [field]: value }))).toEqual(Object.keys(nothing));
       }),
@@ -171,7 +171,7 @@ describe("writing", () => {
     );
   });
 
-  test("writes what reading returns unchanged", () => {
+  test("writes what reading returns unchanged", async () => {
     const values = fc.record(
       {
         key: fc.uint8Array(),
@@ -187,7 +187,7 @@ describe("writing", () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         expect(read(writeMessage(sample, value))).toEqual({ ...nothing, ...value });
       }),

@@ -18,8 +18,8 @@ describe("a whole number beyond 2^53", () => {
     expect(parseJson(`{"a":[${text}],"b":"${text}"}`)).toEqual({ a: [value], b: text });
   });
 
-  test("or any other value is read as JSON.parse does", () => {
-    fc.assert(
+  test("or any other value is read as JSON.parse does", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         const text = JSON.stringify(value);
         const plain: unknown = JSON.parse(text, (_, inner: unknown) => (typeof inner === "number" ? "number" : inner));
@@ -59,9 +59,9 @@ describe("a stream of documents", () => {
     return documents;
   };
 
-  test("returns each document unchanged, however the bytes are split", () => {
+  test("returns each document unchanged, however the bytes are split", async () => {
     const separator = fc.constantFrom("", "\n", " \r\n\t");
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.dictionary(fc.string(), fc.jsonValue())),
         separator,

@@ -9,14 +9,14 @@ const header = "x-raft-bookmark";
 const bookmarkIn = (response: Response): Bookmark => decodeBookmark(response.headers.get(header) ?? "")!;
 
 describe("a bookmark", () => {
-  test("round-trips, and other texts are invalid", () => {
+  test("round-trips, and other texts are invalid", async () => {
     const bookmark = fc.record({ generation: fc.nat(), index: fc.maxSafeNat() });
-    fc.assert(
+    await fc.assert(
       fc.property(bookmark, (made) => {
         expect(decodeBookmark(encodeBookmark(made))).toEqual(made);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.base64String()), (text) => {
         const decoded = decodeBookmark(text);
         expect(decoded === undefined ? text : encodeBookmark(decoded)).toBe(text);

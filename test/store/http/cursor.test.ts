@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { decodeCursor, decodeListCursor, encodeCursor, encodeListCursor } from "../../../src/store/http/parameters.ts";
 import { decodeBase64Url, encodeBase64, encodeBase64Url } from "../../../src/support/bytes/base64.ts";
 
-test("a cursor encodes a key in characters that are safe in URLs", () => {
-  fc.assert(
+test("a cursor encodes a key in characters that are safe in URLs", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), (key) => {
       const cursor = encodeCursor(key);
       expect(decodeCursor(cursor)).toEqual(key);
@@ -15,8 +15,8 @@ test("a cursor encodes a key in characters that are safe in URLs", () => {
   );
 });
 
-test("the cursor of a reverse list is refused without a direction, and by the decoder of 0.9.0", () => {
-  fc.assert(
+test("the cursor of a reverse list is refused without a direction, and by the decoder of 0.9.0", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), fc.boolean(), (after, reverse) => {
       const cursor = encodeListCursor(after, reverse) ?? "";
       const decode = (chosen?: boolean): unknown => decodeListCursor(cursor, chosen, (rule) => rule as never);
@@ -29,8 +29,8 @@ test("the cursor of a reverse list is refused without a direction, and by the de
   );
 });
 
-test("decoding never throws", () => {
-  fc.assert(
+test("decoding never throws", async () => {
+  await fc.assert(
     fc.property(fc.oneof(fc.string(), fc.base64String(), fc.stringMatching(/^[\w-]{0,9}$/)), (text) => {
       const key = decodeCursor(text);
       expect(key === undefined || (key.length >= 1 && key.length <= 2048)).toBe(true);

@@ -169,7 +169,7 @@ describe("anything at all", () => {
     const client = new TestClient();
     await client.put("/v1/kv/a", "1");
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.record({
           verb: method,
           segments: fc.oneof(

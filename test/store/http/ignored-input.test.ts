@@ -34,7 +34,7 @@ describe.each(describeOperations().filter(({ path }) => path !== "/healthz"))("$
   const json = body?.content["application/json"];
 
   test("refuses an unknown parameter", async () => {
-    const law = fc.asyncProperty(unknownNames(parameters), async (name) => {
+    const law = fc.property(unknownNames(parameters), async (name) => {
       const expected = parameters.length === 0 ? "takes no parameters" : `Unknown parameter ${name}`;
       expect(await refusalOf(method, `${path}&${name}=1`)).toContain(expected);
     });
@@ -44,7 +44,7 @@ describe.each(describeOperations().filter(({ path }) => path !== "/healthz"))("$
   // In Node, a GET can't have a body. Other bodies than JSON are values or lines.
   if (method === "GET" || (body !== undefined && json === undefined)) return;
   test("refuses an unknown field of a body", async () => {
-    const law = fc.asyncProperty(unknownNames(Object.keys(json?.schema["properties"] ?? {})), async (name) => {
+    const law = fc.property(unknownNames(Object.keys(json?.schema["properties"] ?? {})), async (name) => {
       expect(await refusalOf(method, path, JSON.stringify({ [name]: 1 }))).toContain(name);
     });
     await fc.assert(law, { numRuns: 8 });

@@ -157,7 +157,7 @@ describe("a list", () => {
     const keys = ["a", "a/", "a/1", "a/1/2", "a0", "b/1", "b/2", "c", "/", "//"];
     const client = await filled(...keys);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom("", "a", "a/", "b/", "/"),
         fc.constantFrom("", "/", "1"),
         fc.integer({ min: 1, max: 4 }),

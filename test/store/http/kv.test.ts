@@ -53,7 +53,7 @@ describe("keys", () => {
   test("are any bytes, percent-encoded", async () => {
     const client = new TestClient();
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 8 }), async (key) => {
+      fc.property(fc.uint8Array({ minLength: 1, maxLength: 8 }), async (key) => {
         const path = `/v1/kv/${Array.from(key, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}`;
         // A segment that is nothing but dots is resolved before anything of this API sees it.
         fc.pre(!/^(?:%2e){1,2}$/.test(path.slice("/v1/kv/".length)));

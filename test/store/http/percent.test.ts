@@ -4,8 +4,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodePercent } from "../../../src/store/http/parse.ts";
 
-test("is the inverse of the language's own encoding", () => {
-  fc.assert(
+test("is the inverse of the language's own encoding", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => {
       const wellFormed = text.toWellFormed();
       const bytes = new TextEncoder().encode(wellFormed);

@@ -11,8 +11,8 @@ import { TestStore, tinyIndex } from "./harness.ts";
 
 const snapshot: Snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
 
-test("a copy equals the store, and continues as the store did", () => {
-  fc.assert(
+test("a copy equals the store, and continues as the store did", async () => {
+  await fc.assert(
     fc.property(log, log, fc.constantFrom(1, 300, 5000), (before, after, maxBytes) => {
       const expectations = new Expectations();
       const options = { ...expectations.limits, index: tinyIndex };

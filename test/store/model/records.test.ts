@@ -42,8 +42,8 @@ function embedded(record: Uint8Array): Uint8Array {
 
 function describeCodec<Value>(name: string, { values, encode, decode }: Codec<Value>): void {
   describe(`${name} as bytes`, () => {
-    test("round-trip", () => {
-      fc.assert(
+    test("round-trip", async () => {
+      await fc.assert(
         fc.property(values, fc.nat(), (value, cut) => {
           const encoded = encode(value);
           expect(decode(embedded(encoded))).toEqual(value);
@@ -57,7 +57,7 @@ function describeCodec<Value>(name: string, { values, encode, decode }: Codec<Va
       );
     });
 
-    test("never throw on damaged bytes", () => {
+    test("never throw on damaged bytes", async () => {
       // Random bytes rarely get past the first field. Damaged records do.
       const damaged = fc.tuple(values, fc.nat(), fc.nat(255)).map(([value, at, byte]) => {
         const encoded = encode(value);
@@ -65,7 +65,7 @@ function describeCodec<Value>(name: string, { values, encode, decode }: Codec<Va
         return encoded;
       });
       const prefixed = fc.uint8Array().map((bytes) => Uint8Array.of(2, ...bytes));
-      fc.assert(
+      await fc.assert(
         fc.property(fc.oneof(fc.uint8Array(), prefixed, damaged), (input) => {
           const decoded = decode(input);
           expect(decoded === undefined ? undefined : decode(encode(decoded))).toEqual(decoded);

@@ -4,8 +4,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeBase64, encodeBase64, encodeBase64Url } from "../../../src/support/bytes/base64.ts";
 
-test("each encoder's text is read: either alphabet, padded or not, in lines", () => {
-  fc.assert(
+test("each encoder's text is read: either alphabet, padded or not, in lines", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.constantFrom("\n", "\r\n"), (bytes, lineEnd) => {
       const text = encodeBase64(bytes);
       const lines = text.replaceAll(/.{1,76}/g, (line) => line + lineEnd);

@@ -14,16 +14,16 @@ import { MalformedError } from "../../../src/support/bytes/records.ts";
 const parts = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 });
 
 describe("a body of parts", () => {
-  test("round-trips", () => {
-    fc.assert(
+  test("round-trips", async () => {
+    await fc.assert(
       fc.property(parts, (given) => {
         expect(decodeParts(encodeParts(given))).toEqual(given);
       }),
     );
   });
 
-  test("is refused with missing or extra bytes", () => {
-    fc.assert(
+  test("is refused with missing or extra bytes", async () => {
+    await fc.assert(
       fc.property(parts, fc.nat(), (given, at) => {
         const body = encodeParts(given);
         expect(() => decodeParts(body.subarray(0, at % body.length))).toThrow(MalformedError);
@@ -52,8 +52,8 @@ describe("a stream of parts", () => {
     return [...chunks, rest];
   }
 
-  test("returns each part as soon as it is complete, however the chunks are cut", () => {
-    fc.assert(
+  test("returns each part as soon as it is complete, however the chunks are cut", async () => {
+    await fc.assert(
       fc.property(parts, fc.array(fc.nat(50)), fc.boolean(), (given, sizes, ends) => {
         const whole = Uint8Array.from(
           [...given.map(encodeLengthPrefixed), ...(ends ? [endOfParts] : [])].flatMap((part) => [...part]),

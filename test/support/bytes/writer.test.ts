@@ -8,8 +8,8 @@ const records = fc.array(
   fc.record({ capacityBytes: fc.nat({ max: 2000 }), parts: fc.array(fc.uint8Array({ maxLength: 300 })) }),
 );
 
-test("writers that write in turn do not disturb each other", () => {
-  fc.assert(
+test("writers that write in turn do not disturb each other", async () => {
+  await fc.assert(
     fc.property(records, (given) => {
       const writers = given.map(({ capacityBytes, parts }) => ({ writer: new ByteWriter(capacityBytes), parts }));
       const most = Math.max(0, ...given.map(({ parts }) => parts.length));
@@ -38,8 +38,8 @@ test("a record stays as it was when its writer writes more", () => {
   expect([...record, ...next]).toEqual([1, 2]);
 });
 
-test("texts of any characters fit into a writer of any capacity", () => {
-  fc.assert(
+test("texts of any characters fit into a writer of any capacity", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ unit: "binary", maxLength: 300 })),
       fc.nat({ max: 50 }),

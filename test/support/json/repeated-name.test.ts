@@ -16,8 +16,8 @@ test.each([
   expect(repeatedName(text)).toBe(name);
 });
 
-test("no name of what JSON.stringify writes is repeated", () => {
-  fc.assert(
+test("no name of what JSON.stringify writes is repeated", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       expect(repeatedName(JSON.stringify(value))).toBeUndefined();
     }),

@@ -30,7 +30,7 @@ test("the floors of all pools and slots fit into the budget", () => {
   expect(rules.filter(({ floorMiB, capMiB }) => floorMiB > capMiB || capMiB > budgetMiB)).toEqual([]);
 });
 
-test("apart from deferred calls, pools and slots that fill in any order stay below 128 MB", () => {
+test("apart from deferred calls, pools and slots that fill in any order stay below 128 MB", async () => {
   const all = [...uses.filter((use) => use !== "leftCalls"), "requestSlots", "watchSlots"] as const;
   const property = fc.property(fc.shuffledSubarray([...all], { minLength: all.length }), (order) => {
     budget = useBudget();
@@ -41,7 +41,7 @@ test("apart from deferred calls, pools and slots that fill in any order stay bel
     }
     expect(budget.limitBytes - budget.spareBytes).toBeLessThan(128e6);
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 test.each(uses)("%s admits one share when all other pools are full, and a second waits only by policy", async (use) => {
@@ -134,7 +134,7 @@ test("a cache may have an equal part, and no more than the others have left", ()
 
 test("shares that grow while they hold memory all finish, and at most one exceeds the limit", async () => {
   const steps = fc.array(fc.record({ bytes: fc.integer({ min: 1, max: 300 }), workMs: fc.nat(50) }), { maxLength: 3 });
-  const property = fc.asyncProperty(fc.array(steps, { maxLength: 12 }), async (requests) => {
+  const property = fc.property(fc.array(steps, { maxLength: 12 }), async (requests) => {
     let peakBytes = 0;
     const run = async (ownSteps: (typeof requests)[number]): Promise<boolean> => {
       const share = budget.share("bodies");

@@ -508,7 +508,7 @@ describe("a tenant's results of once, limits and receipts", () => {
       prefixes: ["acme/", "new/"],
       quotas: { keys: 5 },
     });
-    const { token } = (await (await server.send("POST", "/v1/tokens", { body })).json()) as { token: string };
+    const { token } = await (await server.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
     expect(await raftctl(`mv --prefix acme/ new/ --token ${token}`)).toMatch(/may be missing.*1 key moved/s);
   });
 

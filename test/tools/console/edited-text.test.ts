@@ -11,9 +11,9 @@ const mark = fc.constantFrom("", "\uFEFF");
 /** What the user does to a line or a value. */
 const fate = fc.constantFrom("keep", "keep", "keep", "change");
 
-test("a text that was not edited is stored as it was", () => {
+test("a text that was not edited is stored as it was", async () => {
   const unit = fc.constantFrom("\r", "\n", "\r\n", "\uFEFF", " ", "\t", "a", "1.10", '"', "[", "]", "{", "}", ",", "é");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.string({ unit }), fc.json()), (stored) => {
       expect(textToStore(textToEdit(stored), stored)).toBe(stored);
     }),
@@ -21,12 +21,12 @@ test("a text that was not edited is stored as it was", () => {
   );
 });
 
-test("each line keeps its own end, and the text its byte order mark", () => {
+test("each line keeps its own end, and the text its byte order mark", async () => {
   const line = fc.record({
     end: fc.constantFrom("\n", "\r\n", "\r"),
     fate: fc.constantFrom("keep", "change", "delete", "add"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(mark, fc.array(line, { minLength: 1 }), fc.constantFrom("\n", "\r\n"), (start, lines, fixedEnd) => {
       // An unchanged line follows each edit, so that the model and the editor agree on what the edit was.
       const stored = lines.map(({ end }, at) => `old ${at}${end}fixed ${at}${fixedEnd}`).join("");
@@ -45,12 +45,12 @@ test("each line keeps its own end, and the text its byte order mark", () => {
   );
 });
 
-test("JSON of one line keeps its spaces, its digits and the order of its fields", () => {
+test("JSON of one line keeps its spaces, its digits and the order of its fields", async () => {
   const gap = fc.constantFrom("", " ", "  ", "\t");
   const value = fc.constantFrom("9007199254740993", "1.10", "1E5", "-0", String.raw`"\u00e9 \/"`, "[ ]", '{ "a" :1 }');
   const field = fc.record({ gaps: fc.tuple(gap, gap, gap, gap), value, fate });
   const end = fc.constantFrom("", "\n", " \r\n");
-  fc.assert(
+  await fc.assert(
     fc.property(mark, fc.array(field, { minLength: 1 }), end, (start, fields, last) => {
       const textWith = (word: string): string => {
         const members = fields.map(({ gaps: [a, b, c, d], ...own }, at) => {
@@ -65,10 +65,10 @@ test("JSON of one line keeps its spaces, its digits and the order of its fields"
   );
 });
 
-test("fields that are added to JSON of one line are spaced like the others", () => {
+test("fields that are added to JSON of one line are spaced like the others", async () => {
   const names = fc.subarray(Array.from("abcdefgh"), { minLength: 2 });
   const gap = fc.constantFrom("", " ");
-  fc.assert(
+  await fc.assert(
     fc.property(names, names, gap, gap, (before, after, inside, between) => {
       const textOf = (all: readonly string[]): string =>
         `{${inside}${all.map((name) => `"${name}":${between}"${name}!"`).join(`,${between}`)}${inside}}`;
@@ -97,14 +97,14 @@ test("metadata is stored as it was after it has been shown in a field", () => {
   expect(metadataIn(shownMetadata(header))).toBe(header);
 });
 
-test("a difference has both texts, and as many unchanged lines as possible", () => {
+test("a difference has both texts, and as many unchanged lines as possible", async () => {
   const lines = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 7 });
   const common = ([one, ...old]: readonly string[], fresh: readonly string[]): number => {
     if (one === undefined) return 0;
     const at = fresh.indexOf(one);
     return Math.max(common(old, fresh), at < 0 ? 0 : 1 + common(old, fresh.slice(at + 1)));
   };
-  fc.assert(
+  await fc.assert(
     fc.property(lines, lines, (old, fresh) => {
       const found = diffLines(old.join("\n"), fresh.join("\n"));
       const withSigns = (signs: string): string[] =>

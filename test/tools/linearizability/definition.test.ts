@@ -10,9 +10,9 @@ import { histories } from "./random-history.ts";
 
 const runs = { numRuns: 2000 };
 
-test("agrees with the definition for one key", () => {
+test("agrees with the definition for one key", async () => {
   const verdicts = { linearizable: 0, violated: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(histories(["a"], 6), (history) => {
       const expected = isLinearizable(history) ? "linearizable" : "violated";
       expect(checkLinearizability(keyValueModel, history).verdict).toBe(expected);
@@ -24,9 +24,9 @@ test("agrees with the definition for one key", () => {
   expect(Math.min(...Object.values(verdicts))).toBeGreaterThan(runs.numRuns / 20);
 });
 
-test("agrees with the definition for lists of two keys", () => {
+test("agrees with the definition for lists of two keys", async () => {
   const verdicts = { linearizable: 0, violated: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(histories(["a", "b"], 6), (history) => {
       // Without a list the keys are checked separately, and their revisions are not compared.
       fc.pre(history.some(({ call }) => call.kind === "list"));
@@ -39,8 +39,8 @@ test("agrees with the definition for lists of two keys", () => {
   expect(Math.min(...Object.values(verdicts))).toBeGreaterThan(runs.numRuns / 20);
 });
 
-test("a violated history is linearizable up to some time", () => {
-  fc.assert(
+test("a violated history is linearizable up to some time", async () => {
+  await fc.assert(
     fc.property(histories(["a"], 8), fc.nat(30), (history, atMs) => {
       const whole = checkLinearizability(keyValueModel, history).verdict;
       const part = checkLinearizability(keyValueModel, historyUntil(history, atMs)).verdict;
@@ -50,9 +50,9 @@ test("a violated history is linearizable up to some time", () => {
   );
 });
 
-test("reports no valid store that counts its writes, and finds most violations", () => {
+test("reports no valid store that counts its writes, and finds most violations", async () => {
   const found = { linearizable: 0, violated: 0, missed: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(histories(["a", "b"], 6, true), (history) => {
       fc.pre(history.some(({ call }) => call.kind === "list"));
       const { verdict } = checkLinearizability(modelOfRevisions([]), history);

@@ -67,7 +67,7 @@ test.each(Object.entries(takes))("after an aborted %s, the next caller gets the 
     // The work fails, so that `once` stores no result.
     const working = (ms: number) => () => project.sleep(ms).then(() => Promise.reject(new Error("worked")));
     const kept = [];
-    for (const [at, drawn] of fc.sample(scene, { seed: 1, numRuns: isLong ? 200 : 25 }).entries()) {
+    for (const [at, drawn] of (await fc.sample(scene, { seed: 1, numRuns: isLong ? 200 : 25 })).entries()) {
       const [name, end] = [`place-${at}`, new AbortController()];
       const calls = Promise.allSettled([
         drawn.takenMs > 0 && take(other, name, {}, working(drawn.takenMs)),

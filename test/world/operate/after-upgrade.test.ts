@@ -9,8 +9,9 @@ async function replaceIn(worker: ThreeKinds, groups: readonly string[]): Promise
   const outcome = await worker.raftctl(undefined, "members replace n3 --all-groups");
   expect(outcome).toEqual({ code: 0, text: expect.stringContaining(`in ${groups.length} groups`) as string });
   const replaced: string[] = [];
-  for (const group of groups)
+  for (const group of groups) {
     if ((await worker.raftctl(group, "members")).text.includes("n3.2-eeur")) replaced.push(group);
+  }
   return replaced;
 }
 

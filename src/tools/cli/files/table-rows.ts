@@ -90,7 +90,7 @@ function parseRows(
 function isSpaced(rows: readonly Row[], text: string, separator: string): boolean {
   const spaced = /^ \S/;
   const [first] = rows.filter(({ cells }) => cells.length > 1);
-  if (first === undefined || !first.cells.slice(1).every((cell) => spaced.test(cell))) return false;
+  if (first?.cells.slice(1).every((cell) => spaced.test(cell)) !== true) return false;
   const cast = (cell: string, { quoting }: { readonly quoting: boolean }): string => (quoting ? "" : cell);
   const bare = parse(text, { ...form, delimiter: separator, cast });
   return bare.every((cells) => cells.slice(1).every((cell) => cell.trim() === "" || spaced.test(cell)));

@@ -52,7 +52,7 @@ async function read(text: string, format?: Dialect): Promise<Pairs> {
 test.each(writers)(
   "%s is read exactly, or refused with the option that reads it",
   async (name, format, write, mayIndent) => {
-    const property = fc.asyncProperty(pairs, fc.boolean(), async (all, isIndented) => {
+    const property = fc.property(pairs, fc.boolean(), async (all, isIndented) => {
       const indent = mayIndent && isIndented ? 2 : 0;
       const text = write(all)
         .map((json) => JSON.stringify(json, undefined, indent))

@@ -16,7 +16,7 @@ test.skipIf(!isInstalled)(
         body: JSON.stringify(request),
         headers,
       });
-      const { header: _, ...body } = (await response.json()) as Json;
+      const { header: _, ...body } = await response.json<Json>();
       return { status: response.status, body };
     };
     try {

@@ -291,7 +291,7 @@ test("arbitrary JSON never causes a server error, and an error changes nothing",
   })).value;
   const client = await filled();
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       json,
       fc.constantFrom("/v1/txn", "/v1/batch", "/v1/get", "/v1/compact", "/v1/sessions"),
       async (value, path) => {

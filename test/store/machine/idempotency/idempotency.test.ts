@@ -393,12 +393,12 @@ test.each([2, 3, 7, 29, 31, 95])(
   },
 );
 
-test("keys without results have the same rows, stored together or one by one", () => {
+test("keys without results have the same rows, stored together or one by one", async () => {
   const name = fc.integer({ min: 0, max: 20 }).map((number) => idempotency(`k${number}`));
   const names = fc.uniqueArray(name, { selector: ({ key }) => key, maxLength: 9 });
   const steps = fc.array(fc.record({ names, resultBytes: fc.integer({ min: 1, max: 60 }) }), { maxLength: 12 });
   const limits = { commands: 7, bytes: 100, formerCommands: 3 };
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (given) => {
       const rowsAfter = (
         insertKeys: (table: IdempotencyTable, keys: readonly Idempotency[], nowMs: number) => void,

@@ -29,8 +29,8 @@ function idsOf(name: string, isRecreated: boolean, events: readonly string[]): L
 
 const grant = { kind: "leaseGrant", id: noLease, ttlMs: 5000 } as const;
 
-test("groups with the same history share no lease id, and each id fits a number", () => {
-  fc.assert(
+test("groups with the same history share no lease id, and each id fits a number", async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(event, { maxLength: 12 }), (isRecreated, events) => {
       const ids = ["one", "other", "third"].flatMap((name) => idsOf(name, isRecreated, events));
       expect(new Set(ids).size).toBe(ids.length);

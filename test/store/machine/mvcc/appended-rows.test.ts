@@ -25,9 +25,9 @@ function openRows(): AppendedRows {
   return new AppendedRows(sql, "numbers", columns);
 }
 
-test("rows have their own values, whatever the rows before them have", () => {
+test("rows have their own values, whatever the rows before them have", async () => {
   const rowsOf = array(tuple(integer({ min: 0, max: 3 }), constantFrom("a", "b")), { maxLength: 300 });
-  assert(
+  await assert(
     property(rowsOf, (steps) => {
       const rows = openRows();
       let revision = 0;

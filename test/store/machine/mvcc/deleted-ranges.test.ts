@@ -11,7 +11,7 @@ const range = fc.uniqueArray(fc.constantFrom(...keys), { minLength: 2, maxLength
   return { from, to };
 });
 
-test("each part of a range has the newest deletion of its keys", () => {
+test("each part of a range has the newest deletion of its keys", async () => {
   const property = fc.property(fc.array(range), fc.nat({ max: 4 }), range, (added, finished, asked) => {
     const ranges = new DeletedRanges();
     for (const [at, one] of added.entries()) ranges.add(one, at + 1);
@@ -24,5 +24,5 @@ test("each part of a range has the newest deletion of its keys", () => {
       expect(parts.filter((part) => isWithin(key, part))).toMatchObject(isWithin(key, asked) ? [{ position }] : []);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

@@ -44,9 +44,9 @@ function finishTimers(store: TestStore): number {
   return steps;
 }
 
-test("nodes agree with the reference and each other wherever the rules change, and in the end no deleted key is left behind", () => {
+test("nodes agree with the reference and each other wherever the rules change, and in the end no deleted key is left behind", async () => {
   const seen = { mixed: 0, fromHistory: 0, storedUsages: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(log, churn),
       query,

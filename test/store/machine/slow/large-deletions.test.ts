@@ -42,8 +42,8 @@ function finish(store: TestStore): void {
 const everything = remove("k", "l");
 
 describe("a large deletion", () => {
-  test("leaves the history that a deletion at once leaves, whatever happens meanwhile", () => {
-    fc.assert(
+  test("leaves the history that a deletion at once leaves, whatever happens meanwhile", async () => {
+    await fc.assert(
       fc.property(log, (steps) => {
         const expectations = new Expectations();
         const options = { ...expectations.limits, index: tinyIndex };

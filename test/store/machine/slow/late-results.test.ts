@@ -93,8 +93,8 @@ describe("a result with many items", () => {
     expect(completed(late!).result).toMatchObject({ txn: { results: [{ deleted: 600, previous: { length: 600 } }] } });
   });
 
-  test("is what it was at its command, whatever is written or compacted until it is read", () => {
-    fc.assert(
+  test("is what it was at its command, whatever is written or compacted until it is read", async () => {
+    await fc.assert(
       fc.property(log, fc.array(fc.nat({ max: 3 }), { minLength: 1 }), (steps, paces) => {
         const expectations = new Expectations();
         const store = new TestStore({ ...expectations.limits, index: tinyIndex, stepWork: 1 });

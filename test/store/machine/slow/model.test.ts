@@ -33,8 +33,8 @@ const rules = fc.constantFrom(0, undefined);
 const everything = range("", "\0");
 
 describe("the store and the reference", () => {
-  test("return equal results and answers, for the present state and past revisions", () => {
-    fc.assert(
+  test("return equal results and answers, for the present state and past revisions", async () => {
+    await fc.assert(
       fc.property(
         log,
         fc.array(query, { minLength: 1, maxLength: 8 }),
@@ -66,8 +66,8 @@ describe("the store and the reference", () => {
     );
   }, 60_000);
 
-  test("return equal answers between any two commands", () => {
-    fc.assert(
+  test("return equal answers between any two commands", async () => {
+    await fc.assert(
       fc.property(log, query, indexLimits, (steps, asked, index) => {
         const expectations = new Expectations();
         const store = new TestStore({ ...expectations.limits, index });
@@ -82,8 +82,8 @@ describe("the store and the reference", () => {
 });
 
 describe("two nodes", () => {
-  test("have the same state after the same log, regardless of batches, restarts and merges", () => {
-    fc.assert(
+  test("have the same state after the same log, regardless of batches, restarts and merges", async () => {
+    await fc.assert(
       fc.property(log, indexLimits, indexLimits, (steps, index, merges) => {
         const expectations = new Expectations();
         const { eraRows, deletedRows } = index;

@@ -33,8 +33,8 @@ function ended(read: SteppedRead): QueryAnswer | null {
 }
 
 describe("a read in steps", () => {
-  test("returns what the same read returns at once, while commands are applied in between", () => {
-    fc.assert(
+  test("returns what the same read returns at once, while commands are applied in between", async () => {
+    await fc.assert(
       fc.property(log, query, fc.nat({ max: 40 }), (steps, asked, start) => {
         const expectations = new Expectations();
         const store = new TestStore({ ...expectations.limits, index: tinyIndex, stepWork: 1 });

@@ -94,7 +94,7 @@ describe("a watch that is behind", () => {
     expect(rows).toBeLessThan(500 * 3);
   });
 
-  test("sends each event once and in order, whatever the pace of its reader and of the writes", () => {
+  test("sends each event once and in order, whatever the pace of its reader and of the writes", async () => {
     const step = fc.oneof(
       { weight: 3, arbitrary: fc.record({ take: fc.nat({ max: 400 }) }) },
       { weight: 2, arbitrary: fc.record({ puts: fc.integer({ min: 1, max: 12 }) }) },
@@ -105,7 +105,7 @@ describe("a watch that is behind", () => {
       fragment: fc.boolean(),
       withPrevious: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { minLength: 5, maxLength: 40 }),
         options,

@@ -58,8 +58,8 @@ interface Watched {
 }
 
 describe("watches", () => {
-  test("send each event once and in order, regardless of slow readers, restarts and compaction", () => {
-    fc.assert(
+  test("send each event once and in order, regardless of slow readers, restarts and compaction", async () => {
+    await fc.assert(
       fc.property(log, fc.array(watch, { minLength: 1, maxLength: 6 }), (steps, watches) => {
         const expectations = new Expectations();
         const store = new TestStore({ ...expectations.limits, index: tinyIndex, watch: watchLimits });

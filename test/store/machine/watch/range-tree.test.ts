@@ -7,8 +7,8 @@ import { RangeTree } from "../../../../src/store/machine/watch/range-tree.ts";
 const bound = fc.string({ unit: fc.constantFrom("a", "b", "c"), maxLength: 3 });
 const member = fc.record({ range: fc.record({ from: bound, to: bound }) });
 
-test("finds each range that contains a key once, after any additions and deletions", () => {
-  fc.assert(
+test("finds each range that contains a key once, after any additions and deletions", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ member, removed: fc.boolean() }), { maxLength: 40 }),
       fc.array(bound),

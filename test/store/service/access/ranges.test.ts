@@ -11,8 +11,8 @@ const keys = ["", "a", "ab", "b", "c", "d", "e", "f"];
 const range = fc.record({ from: fc.constantFrom(...keys), to: fc.constantFrom(...keys) });
 const has = (ranges: readonly KeyRange[], key: string) => ranges.some((one) => isWithin(key, one));
 
-test("ranges cover exactly their keys, and their gaps have the others", () => {
-  fc.assert(
+test("ranges cover exactly their keys, and their gaps have the others", async () => {
+  await fc.assert(
     fc.property(
       fc.array(
         range.filter(({ from, to }) => from < to),

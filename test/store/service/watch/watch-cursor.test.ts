@@ -50,9 +50,9 @@ const arbitraryHistory = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1
 const arbitraryPieces = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 4 });
 
 describe("a cursor", () => {
-  test("receives each event once, wherever streams break", () => {
+  test("receives each event once, wherever streams break", async () => {
     const breaks = fc.array(fc.tuple(fc.nat(12), arbitraryPieces), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryHistory, breaks, arbitraryPieces, (sizes, streams, lastPieces) => {
         const revisions = history(sizes);
         const cursor = new WatchCursor({ revision: 1, events: 0 });
@@ -70,8 +70,8 @@ describe("a cursor", () => {
     );
   });
 
-  test("resumes after any event by its id", () => {
-    fc.assert(
+  test("resumes after any event by its id", async () => {
+    await fc.assert(
       fc.property(arbitraryHistory, arbitraryPieces, arbitraryPieces, fc.nat(), (sizes, pieces, others, chosen) => {
         const revisions = history(sizes);
         const all = readAll(new WatchCursor({ revision: 1, events: 0 }), revisions, pieces);

@@ -28,7 +28,7 @@ function readOrHint(text: string): unknown[] | string {
   }
 }
 
-test("the members of an object are read exactly, or a message names the option that reads them", () => {
+test("the members of an object are read exactly, or a message names the option that reads them", async () => {
   const property = fc.property(pairs, fc.constantFrom(0, 2), (all, indent) => {
     const text = JSON.stringify(Object.fromEntries(all), undefined, indent);
     const expected = all.map(([key, one]) => [key, typeof one === "string" ? one : JSON.stringify(one)]);
@@ -37,10 +37,10 @@ test("the members of an object are read exactly, or a message names the option t
     const refusal: unknown = expect.stringContaining("--format object");
     expect(outcome).toEqual(typeof outcome === "string" ? refusal : expected);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("entries are read exactly from a list, lines and a page", () => {
+test("entries are read exactly from a list, lines and a page", async () => {
   const property = fc.property(fc.array(fc.tuple(word, word), { minLength: 1, maxLength: 4 }), (all) => {
     const items = all.map(([key, text]) => ({ key, value: text }));
     expect(read(JSON.stringify(items), "json")).toEqual(all);
@@ -48,5 +48,5 @@ test("entries are read exactly from a list, lines and a page", () => {
     expect(read(JSON.stringify({ items, cursor: null, revision: 7 }), "json")).toEqual(all);
     expect(read(JSON.stringify({ items }), "ndjson")).toEqual(all);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

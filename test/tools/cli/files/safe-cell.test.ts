@@ -32,13 +32,13 @@ test("text and numbers stay readable", () => {
   }
 });
 
-test("any bytes are read back", () => {
+test("any bytes are read back", async () => {
   const tricky = fc.string({ unit: fc.constantFrom(...Array.from("=+-@;,|'\"\t\r\n 1a\u0000\u0085\uFEFF\uFF1D\\")) });
   const anything = fc.oneof(
     fc.uint8Array(),
     tricky.map((text) => Uint8Array.from(toBytes(text))),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (bytes) => {
       const { text, encoding } = safeCell(bytes);
       expect(Uint8Array.from(readCell(text, encoding) ?? [])).toEqual(bytes);

@@ -25,8 +25,8 @@ test("only the authority changes, however the bytes are divided", () => {
   }
 });
 
-test("random headers stay one frame", () => {
-  fc.assert(
+test("random headers stay one frame", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 255, size: "max" }), fc.nat(255), (payload, flags) => {
       const passed = new AuthorityFilter().take(Buffer.concat([preface, frame(headers, payload, flags)]));
       expect(passed.readUIntBE(preface.length, 3)).toBe(passed.length - preface.length - 9);

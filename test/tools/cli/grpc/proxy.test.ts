@@ -632,7 +632,7 @@ test("random bytes for any method get a status of etcd, and the proxy serves on"
     ),
   }));
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...paths), fc.array(field, { maxLength: 3 }), async (path, fields) => {
+    fc.property(fc.constantFrom(...paths), fc.array(field, { maxLength: 3 }), async (path, fields) => {
       const status = await statusOf(path, Buffer.from(fields.flat()));
       expect(status).not.toMatch(/internal error|^14 /);
     }),

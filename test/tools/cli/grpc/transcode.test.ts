@@ -109,9 +109,9 @@ test.each([
   ["WatchRequest", messages.watchRequest],
   ["WatchResponse", messages.watchResponse],
   ["MemberAddResponse", messages.membersResponse],
-])("a %s is unchanged after it has been read and written by etcd's definitions", (name, type) => {
+])("a %s is unchanged after it has been read and written by etcd's definitions", async (name, type) => {
   const theirs = definitions.lookupType(name);
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryOf(type), (json) => {
       const bytes = theirs.encode(theirs.decode(encodeMessage(type, json as JsonMessage))).finish();
       expect(decodeMessage(type, bytes)).toEqual(json);
@@ -158,10 +158,10 @@ describe("decoding", () => {
     expect(() => decodeMessage(messages.txnRequest, bytes)).toThrow("unmarshalling request: max depth exceeded");
   });
 
-  test("of damaged messages gives a message or an error for the client", () => {
+  test("of damaged messages gives a message or an error for the client", async () => {
     let refused = 0;
     const changes = fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitraryOf(messages.txnRequest), changes, fc.nat(), (json, replaced, end) => {
         const bytes = encodeMessage(messages.txnRequest, json as JsonMessage);
         for (const [at, byte] of replaced) bytes[at] = byte;
