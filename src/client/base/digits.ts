@@ -25,7 +25,8 @@ const longNumber = /(?:^|[:,[\s])-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
 
 /** Parses valid JSON. A number that would be written differently, such as `1.10` or a 64-bit id, becomes a `JsonText`. */
 export function parseExactly(text: string): unknown {
-  return JSON.parse(text, (_, value: unknown, { source }) =>
+  // Trimming removes a byte order mark.
+  return JSON.parse(text.trim(), (_, value: unknown, { source }) =>
     typeof value === "number" && source !== undefined && source !== String(value) ? new JsonText(source) : value,
   );
 }
