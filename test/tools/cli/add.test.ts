@@ -249,6 +249,13 @@ test("backups and the console can be added later, beside the Worker's own trigge
   expect(await add(folder, { backups: true, console: true })).toContain("Nothing was changed");
 });
 
+test.each(["with", "assert"])("an import with attributes after `%s` stays in one piece", async (keyword) => {
+  const line = `import data from "./data.json" ${keyword} { type: "json" };\n`;
+  const folder = project({ "wrangler.json": json(), "app.tsx": `${line}export default { data };` });
+  await add(folder, { backups: true });
+  expect(filesIn(folder)["app.tsx"]).toContain(`${line}import { withCron }`);
+});
+
 test("a project with a cloudflare.config.ts gets the package and its lines, and a leftover Wrangler file stays", async () => {
   const folder = project({ "cloudflare.config.ts": "export default {}", "wrangler.json": json() });
   const before = filesIn(folder);

@@ -58,7 +58,9 @@ function isGenerated(folder: string, main: string): boolean {
 function parseEntry({ file, text, changes }: FileChange): Entry {
   const plugins: ParserPlugin[] = ["typescript", "decorators", "decoratorAutoAccessors"];
   if (!file.endsWith("ts")) plugins.push("jsx");
-  const { body } = parse(text, { sourceType: "module", errorRecovery: true, plugins }).program;
+  // Wrangler accepts `assert` for import attributes, but Babel ends the import before it. The spaces keep the offsets.
+  const standard = text.replaceAll(/(?<=["'] *)assert(?=\s*\{)/g, "with  ");
+  const { body } = parse(standard, { sourceType: "module", errorRecovery: true, plugins }).program;
   const imports = body
     .flatMap((node) => (node.type === "ImportDeclaration" && node.source.value === packageName ? node.specifiers : []))
     .map((node) => (node.type === "ImportSpecifier" && "name" in node.imported ? node.imported : node.local).name);
