@@ -27,7 +27,7 @@ const defaultGroup = "default";
 const defaultTimeoutMs = 10_000;
 
 /** Transient connection errors. Others, such as certificate errors, are permanent. */
-const transientCodes = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|UND_ERR_(?!INVALID_ARG)\w+)$/;
+const transientCodes = /^(?:ECONNRESET|EPIPE|ETIMEDOUT|EAI_AGAIN|ERR_HTTP2_\w+|UND_ERR_(?!INVALID_ARG)\w+)$/;
 
 type HeaderList = Readonly<Record<string, string>>;
 

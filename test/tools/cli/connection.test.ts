@@ -69,6 +69,16 @@ test.each([false, true])("a write may have taken effect if a proxy fails (etcd: 
   expect(await codeOf({ get: { key: "a" } })).toBe(exitCode.unavailable);
 });
 
+test.each(["ECONNRESET", "ERR_HTTP2_STREAM_ERROR", "ERR_HTTP2_SESSION_ERROR"])(
+  "a first write whose response is lost with %s may have taken effect",
+  async (code) => {
+    vi.stubGlobal("fetch", () => Promise.reject(new TypeError("fetch failed", { cause: { code } })));
+    const hasty = new Connection({ url: "http://localhost", etcd: false }, 100);
+    const writing = hasty.run((store) => store.txn({ success: [{ delete: { key: "a" } }] }));
+    expect(await writing.catch(exitCodeOf)).toBe(exitCode.ambiguous);
+  },
+);
+
 test("a watch over etcd's API fails if its connection ends", async () => {
   vi.stubGlobal("fetch", async () => Response.json({ result: { created: true } }));
   const watching = connection(true).run(async (store) => {
