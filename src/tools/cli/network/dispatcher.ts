@@ -24,11 +24,12 @@ export function installDispatcher(tls: SecureContextOptions): void {
 
 function dispatcherFor(target: URL, tls: SecureContextOptions): Dispatcher {
   const proxy = proxyFor(target);
-  if (proxy === undefined) return new Pool(target, { connect: tls });
+  // Many servers that speak HTTP/2 open WebSockets only over HTTP/1.1.
+  if (proxy === undefined) return new Pool(target.origin, { connect: tls, allowH2: false });
   // Many proxies open tunnels only to port 443.
   if (target.protocol === "http:") {
     return new ProxyAgent({ uri: proxy.url.origin, headers: credentialsOf(proxy), proxyTunnel: false });
   }
   const connect = callbackify((_options: unknown) => openTunnel(proxy, target, tls));
-  return new Pool(target, { connect: connect as unknown as buildConnector.connector });
+  return new Pool(target.origin, { connect: connect as unknown as buildConnector.connector });
 }
