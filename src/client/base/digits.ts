@@ -18,17 +18,26 @@ export class JsonText {
   }
 }
 
-/** Finds the strings and numbers in JSON text. */
+/** Finds the strings and numbers in JSON text. A reviver gets their source text too, but takes about twice as long. */
 const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Matches each number that parsing rounds. A match inside a string is harmless. */
 const longNumber = /(?:^|[:,[\s])-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
 
 /** Parses valid JSON. A number that would be written differently, such as `1.10` or a 64-bit id, becomes a `JsonText`. */
 export function parseExactly(text: string): unknown {
-  // Trimming removes a byte order mark.
-  return JSON.parse(text.trim(), (_, value: unknown, { source }) =>
-    typeof value === "number" && source !== undefined && source !== String(value) ? new JsonText(source) : value,
-  );
+  const numbers: unknown[] = [];
+  const indexed = text.trim().replaceAll(stringOrNumber, (token) => {
+    if (token.startsWith('"')) return token;
+    return String(numbers.push(String(Number(token)) === token ? Number(token) : new JsonText(token)) - 1);
+  });
+  const restore = (json: unknown): unknown => {
+    if (typeof json === "number") return numbers[json];
+    if (typeof json !== "object" || json === null) return json;
+    const fields = json as Record<string, unknown>;
+    for (const name of Object.keys(fields)) fields[name] = restore(fields[name]);
+    return json;
+  };
+  return restore(JSON.parse(indexed));
 }
 
 /** The numbers of valid JSON whose values parsing changes. */

@@ -4,5 +4,7 @@ const oldestMajor = 26;
 
 export function requireNode(version: string): void {
   if (Number(version.split(".")[0]) >= oldestMajor) return;
-  throw new Error(`durable-raft needs Node ${oldestMajor} or later, not ${version}. Update Node.`);
+  throw new Error(
+    `durable-raft needs Node ${oldestMajor} or later, not ${version}. Update Node, and remove the package node if your project has it.`,
+  );
 }
