@@ -27,7 +27,7 @@ export const habits: Readonly<Record<string, (storage: Storage) => unknown>> = {
       new DataView(new ArrayBuffer(2)),
     ];
     const insert = "INSERT INTO items (value) VALUES (?) RETURNING typeof(value), quote(value)";
-    return [...values, ...bytes, "\ud800", { a: 1 }, [1, 2]].map((value) =>
+    return [...values, ...bytes, "\ud800", { toString: () => "named" }, [1, 2]].map((value) =>
       caught(() => sql.exec(insert, value).toArray()),
     );
   },
