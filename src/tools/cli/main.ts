@@ -7,7 +7,6 @@ import { RaftError } from "../../client/index.ts";
 import { requireNode } from "../shared/node-version.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "./exit.ts";
 import { readTls } from "./network/certificates.ts";
-import { hasProxy } from "./network/proxy.ts";
 import { createProgram } from "./program.ts";
 import { isClosedPipe, stdout } from "./terminal/stdout.ts";
 import { visible } from "./terminal/visible.ts";
@@ -48,7 +47,7 @@ async function run(): Promise<void> {
   program.hook("preAction", async (_, command) => {
     const tls = readTls(program.opts());
     // In `dev`, Wrangler sets up the network of this process.
-    if (command.name() === "dev" || (tls === undefined && !hasProxy())) return;
+    if (command.name() === "dev") return;
     (await import("./network/dispatcher.ts")).installDispatcher(tls ?? {});
   });
   const words = prepareWords(program, process.argv.slice(2), (message) =>

@@ -11,10 +11,6 @@ export interface HttpProxy {
   readonly name: string;
 }
 
-export function hasProxy(): boolean {
-  return firstSet(process.env, "https_proxy", "http_proxy", "all_proxy") !== undefined;
-}
-
 /** Undefined for a direct connection. */
 export function proxyFor(target: URL, environment: Environment = process.env): HttpProxy | undefined {
   const found = firstSet(environment, target.protocol.replace(":", "_proxy"), "all_proxy");
