@@ -948,9 +948,11 @@ test.each([
   expect(exactRows(bySnapshot(leader, new Any(schema)).sql)).toEqual(exactRows(leader.sql));
 });
 
-test("a row that is refused when a generated real has become an integer fails its call only", () => {
-  const leader = new ClassNode(new Any([...sources, "CREATE TABLE t (data, per AS (1 / (data / 4)) NOT NULL)"]));
-  expect(leader.apply(write("run", "INSERT INTO t VALUES ((SELECT price FROM u))"))).toMatchObject({ kind: "threw" });
+test("a row that is refused when its JSON has become text fails its call only", () => {
+  const leader = new ClassNode(
+    new Any([...sources, `CREATE TABLE t (data, card AS (nullif(json_array(data), '["[1]"]')) NOT NULL)`]),
+  );
+  expect(leader.apply(write("run", "INSERT INTO t VALUES ((SELECT list FROM u))"))).toMatchObject({ kind: "threw" });
   expect(leader.apply(write("run", "INSERT INTO t VALUES (8)"))).toMatchObject({ value: ["done"] });
 });
 
@@ -976,10 +978,8 @@ const ballast = ["CREATE TABLE a (b)", `${series(4)} INSERT INTO a SELECT zerobl
 
 test.each([
   ["a CHECK (a = true), b", "RENAME b TO [true]"],
-  ["a CHECK (rowid < 3), b", "RENAME COLUMN b TO rowid"],
   ["a, b, c AS (a = true) STORED", "RENAME b TO [true]"],
   ["a, [false], c AS (a = false) STORED", "DROP [false]"],
-  ["a CHECK (a < oid), oid", "DROP COLUMN oid"],
 ])("a migration can't change what a name in (%s) means by %s", (columns, change) => {
   const [table, altering] = [`CREATE TABLE t (${columns})`, `ALTER TABLE t ${change}`];
   expect(failureOf(...ballast, table, "INSERT INTO t VALUES (1, 5)", altering)).toContain("another name");

@@ -65,6 +65,8 @@ class DurableObjectNamespace {
   }
 
   idFromString(key: string): object {
+    // The platform signs its ids, so the hash of a name is not one.
+    if (/^[\da-f]{64}$/.test(key)) throw new TypeError("Durable Object ID is not valid for this namespace.");
     return this.idFromName(key.replace(/^\w+:/, ""));
   }
 }
