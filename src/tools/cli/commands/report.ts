@@ -65,12 +65,13 @@ async function collect(connection: Connection, warnings: string[]): Promise<Reco
       return [name, { error: code, platform: facts["platform"] }];
     }
   });
+  const found = Object.fromEntries(await Promise.all(asked));
   // The failures of the last backup run are left out, because they name objects, and those names are users' data.
   const classes = (await listing)?.classes.map(({ last_run: run, ...one }) => ({
     ...one,
     last_run: run && { ...run, failures: undefined },
   }));
-  return { ...Object.fromEntries(await Promise.all(asked)), classes };
+  return { ...found, classes };
 }
 
 /** The names of objects are users' data, so only their bindings stay. */
