@@ -40,7 +40,7 @@ test("calls that are made together take effect in their order, however long each
     const writesBefore = reads.map((at) => kinds.slice(0, at).findLastIndex((kind) => kind !== "get"));
     expect(reads.map((at) => results[at])).toEqual(writesBefore.map((at) => (at < 0 ? null : String(at))));
   });
-  await expect(await fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 })).resolves.toBeUndefined();
+  await expect(fc.assert(law, { seed: 1, numRuns: isLong ? 500 : 40 })).resolves.toBeUndefined();
 });
 
 test("a stream that never ends holds later calls back only until its timeout", async () => {
