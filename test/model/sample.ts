@@ -107,8 +107,8 @@ export async function sample({ machine, samples, steps, seed, folder }: Sampling
   const words = [...preload, quint, "run", path, ...how, ...bounds, ...checked, ...traces];
   const said = await run(words);
   const isBroken = /^\[error\] Runtime error/m.test(said);
-  if (!isBroken && !/^\[(?:ok|violation)\]/m.test(said)) throw new Error(`quint says: ${said}`);
-  const witnessed = [...said.matchAll(/^(\w+) was witnessed in (\d+) trace/gm)].map(
+  if (!isBroken && !/^\[(?:ok|warning|violation)\]/m.test(said)) throw new Error(`quint says: ${said}`);
+  const witnessed = [...said.matchAll(/^(\w+) was observed in (\d+) trace/gm)].map(
     ([, name = "", count]) => [name, Number(count)] as const,
   );
   return {

@@ -8,7 +8,8 @@ test("it is the usual JSON, and its limit is exact", async () => {
   const values = fc.anything({ withDate: true, withTypedArray: true, withBoxedValues: true, withSparseArray: true });
   await fc.assert(
     fc.property(
-      values.filter((value) => value !== undefined),
+      // JSON has no text for these.
+      values.filter((value) => value !== undefined && !/Big(?:Int|Uint)64Array/.test(fc.stringify(value))),
       (value) => {
         const json = JSON.stringify(value);
         expect(jsonUpTo(value, json.length, "It")).toBe(json);
