@@ -102,7 +102,7 @@ export async function sample({ machine, samples, steps, seed, folder }: Sampling
   const bounds = [`--max-samples=${samples}`, `--max-steps=${steps}`, `--seed=${seed}`];
   const { path, module, init, step, invariants, witnesses } = machine;
   const checked = ["--invariants", ...invariants, "--witnesses", ...witnesses];
-  const how = [`--main=${module}`, `--init=${init}`, `--step=${step}`, `--backend=${backend}`, "--verbosity=1"];
+  const how = [`--main=${module}`, `--init=${init}`, `--step=${step}`, `--backend=${backend}`, "--verbosity=2"];
   const preload = importedPaths.has(path) ? ["--import", skipTypeCheck] : [];
   const words = [...preload, quint, "run", path, ...how, ...bounds, ...checked, ...traces];
   const said = await run(words);
