@@ -127,7 +127,8 @@ export class Site extends World {
     for (const [binding, namespace] of namespaces) {
       const getByName = namespace.getByName.bind(namespace);
       namespace.getByName = (name, options) => {
-        if (binding !== "RAFT_NODE") this.classNodes.set(name, binding);
+        // All bindings share one set of names here, and the monitor must stay that of the store.
+        if (binding !== "RAFT_NODE" && !name.startsWith("_system/")) this.classNodes.set(name, binding);
         return getByName(name, options);
       };
       const idFromName = namespace.idFromName.bind(namespace);
