@@ -21,7 +21,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "derived past lease": ["store/machine/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
   "recorded end": ["store/model/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
-  "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
+  "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "overload"],
   "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "counted by a transaction"],
   "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],
   "retries reach the log": [call, "this.mayBeCounted ? undefined :", "", scenes, "stops no"],

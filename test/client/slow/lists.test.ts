@@ -129,7 +129,7 @@ const kinds = [
   ["a collection", collectionShelf("string"), casesOf(texts)],
   ["a collection with numeric keys", collectionShelf("number"), casesOf(numbers)],
 ] as const;
-const runs = { numRuns: extent({ share: 50, all: 1000 }), unbiased: true };
+const runs = { numRuns: extent({ share: 50, all: 1000 }), plugins: [fc.unbiased()] };
 
 function commit(raft: RaftClient, shelf: Shelf, writes: readonly Write[]): Promise<void> {
   return raft.transaction(async (tx) => {
