@@ -117,7 +117,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "(request.ifMarks ?? marks) !== marks",
     "false",
     rollbacks,
-    "at once",
+    "read too early",
   ],
   "groups share a full window": [
     "store/service/coordination/full-windows",

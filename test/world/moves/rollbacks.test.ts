@@ -1,6 +1,9 @@
 /** Tests the retries of writes after a rollback, and restores that were interrupted. */
 
 import { expect, test, vi } from "vitest";
+import { groupTarget } from "../../../src/group/base/target.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
+import { setMarks } from "../../../src/store/backup/archive/marks.ts";
 import { Importer } from "../../../src/store/backup/import/import.ts";
 import type { RaftClient, RaftError } from "../../../src/client/index.ts";
 import { ApiError } from "../../../src/group/base/errors.ts";
@@ -182,6 +185,16 @@ test("rollbacks at once from near and far all keep their records, so no retry re
     };
     await Promise.all(tenants.map(rollBack));
     for (const name of tenants) await expect(add(name)).rejects.toHaveProperty("code", "result_forgotten");
+  }));
+
+test("a change of marks that were read too early changes nothing", () =>
+  atSite(async (site) => {
+    await newGroup(site, "shop");
+    const [cluster, target] = [new ClusterClient(), groupTarget(site.envOf("@weur.trigger"), "shop")];
+    const marks = async () => (await cluster.leaderStatus(target)).status.settings?.marks ?? {};
+    const read = JSON.stringify(await marks());
+    for (const savedRevision of [7, 8]) await setMarks(cluster, target, { savedRevision }, read);
+    expect(await marks()).toMatchObject({ savedRevision: 7 });
   }));
 
 test("status names neither an abandoned restore nor a refused one", () =>
