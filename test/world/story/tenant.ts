@@ -94,7 +94,14 @@ export class Tenant {
       (_: unknown, method: string) =>
       (...given: unknown[]): unknown => {
         const result = (Reflect.get(this.raft, method) as (...all: unknown[]) => unknown)(...given);
-        const record = (outcome: unknown): void => see(method, outcome);
+        // In 0.9.0, the result of `limit` has no revision.
+        const record = (outcome: unknown): void =>
+          see(
+            method,
+            method === "limit" && !(outcome instanceof Error)
+              ? { ...(outcome as object), revision: undefined }
+              : outcome,
+          );
         // A watch is no result. The feature that reads it records its messages.
         if (result instanceof Promise && method !== "watch") result.then(record, record);
         return result;
