@@ -39,7 +39,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "after a restore by",
   ],
   "turn is listed": [table, '...running, shown: "below"', "...running", story, ""],
-  "common prefix": ["store/service/access/receipt-keys", "access.prefixes.length < 2", "true", story, ""],
+  "common prefix": ["store/service/access/receipt-keys", "access.prefixes.length < 2", "true", table, "prefixes"],
   "restore hides a neighbour's unfinished one": [
     "store/backup/restore/progress",
     "(prefix === emptyDigest || prefix === other.prefix)",

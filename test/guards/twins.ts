@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const stories = ["e2e/wrapped/random-stories", "format .?0.5"] as const;
+const stories = ["e2e/wrapped/random-stories", "newest date"] as const;
 const oldest = ["e2e/wrapped/random-stories", "oldest"] as const;
 
 export const folder = "classes";
