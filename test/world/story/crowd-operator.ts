@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { vi } from "vitest";
+import { otherBackupText } from "../../../src/store/backup/archive/archive.ts";
 import { Importer } from "../../../src/store/backup/import/import.ts";
 import type { ImportResult } from "../../../src/client/index.ts";
 import { ApiError } from "../../../src/group/base/errors.ts";
@@ -95,7 +96,9 @@ class Crowd {
         if (report.verified === false && !query.includes("if_absent")) this.story.transcript.add("the operator", text);
         return report;
       }
-      assert.ok((status === 0 || status >= 500) && attempt < maxAttempts, `${query}: ${status} ${text}`);
+      // Restores of one group take turns at its backup, and the short timeout can end before a turn has come.
+      const isTransient = status === 0 || status >= 500 || text.includes(otherBackupText);
+      assert.ok(isTransient && attempt < maxAttempts, `${query}: ${status} ${text}`);
       await this.story.site.sleep(3000);
     }
   }
