@@ -9,7 +9,7 @@
 import { ApiError } from "../../group/base/errors.ts";
 import { exportGroup } from "../../group/state-machines/export.ts";
 import { exportStream } from "../../classes/transfer/export-stream.ts";
-import { isLocalName } from "../../support/sql/own-names.ts";
+import { isShownName } from "../../support/sql/own-names.ts";
 import { decodePage } from "../../support/sql/page-codec.ts";
 import { copyColumn, originalOf } from "../../support/sql/virtual-rows.ts";
 import type { NamedGroup } from "../lookup/any-group.ts";
@@ -29,7 +29,7 @@ export async function* liveParts(group: NamedGroup, named: string | undefined): 
     return yield* machineParts(await exportGroup({ ...target, writes: undefined }));
   }
   yield* outline;
-  for (const { table } of outline.filter((one) => !isLocalName(originalOf(one.table)))) {
+  for (const { table } of outline.filter((one) => isShownName(originalOf(one.table)))) {
     for (let after: string | null | undefined; after !== null;) {
       const answer = await source.ask({ step: "copy", table: originalOf(table), after });
       if (answer.index !== index) {

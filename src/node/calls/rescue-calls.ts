@@ -19,7 +19,7 @@ import {
 import { awaitsImport, epochOf } from "../protocol/membership.ts";
 import { assert } from "../../raft/assert.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
-import { machineTables } from "../../support/sql/definitions.ts";
+import { machineTables, readSetAside } from "../../support/sql/definitions.ts";
 import { asidePrefix, keptResultsTable } from "../../support/sql/own-names.ts";
 import { hasRows, readSchema } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";
@@ -32,7 +32,6 @@ import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
 import { hasCommandAfter } from "../snapshot/backup-notices.ts";
 import { type MachineSnapshots, ownTables } from "../snapshot/machine-snapshots.ts";
-import { readSetAside } from "../snapshot/set-aside.ts";
 import { exportIndex, exportPeer } from "../snapshot/snapshot-store.ts";
 import { defaultSnapshotLimits } from "../snapshot/snapshots.ts";
 import { readRecord } from "../snapshot/state-record.ts";

@@ -8,7 +8,7 @@
 import { parseJson } from "../../support/json/json.ts";
 import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../protocol/tables.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
-import { hasTable, machineTables, readDefinitions, storesRows } from "../../support/sql/definitions.ts";
+import { hasTable, machineTables, readDefinitions, readSetAside, storesRows } from "../../support/sql/definitions.ts";
 import { isShownName } from "../../support/sql/own-names.ts";
 import { encodePage } from "../../support/sql/page-codec.ts";
 import { copyRows, readRowsPage } from "../tables/row-pages.ts";
@@ -78,7 +78,7 @@ function read(
 }
 
 function outlineOf(sql: Sql): Outline {
-  const ordinary = readDefinitions(sql, machineTables(sql).filter(isShownName));
+  const ordinary = readDefinitions(sql, [...machineTables(sql).filter(isShownName), ...readSetAside(sql)]);
   const copies = readSchema(sql).flatMap((entry) => (storesRows(entry) ? new VirtualRows(sql, entry) : []));
   return [
     ...ordinary,

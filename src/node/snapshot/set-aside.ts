@@ -26,12 +26,6 @@ export function setAside(sql: Sql, entry: SchemaEntry): void {
   if (!hasRows(sql, name)) sql.exec(`DROP TABLE ${quoted(name)}`);
 }
 
-/** Returns the names of the tables with saved rows. */
-export function readSetAside(sql: Sql): readonly string[] {
-  const select = `SELECT name FROM sqlite_schema WHERE name GLOB '${asidePrefix}*'`;
-  return Array.from(sql.exec<{ name: string }>(select), ({ name }) => name);
-}
-
 export function dropSetAside(sql: Sql): void {
   dropAll(sql, [asidePrefix]);
 }

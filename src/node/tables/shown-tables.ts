@@ -2,7 +2,7 @@
 
 import type { TableSummary } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { isVirtual, machineTables, moduleOf, storesRows } from "../../support/sql/definitions.ts";
+import { isVirtual, machineTables, moduleOf, readSetAside, storesRows } from "../../support/sql/definitions.ts";
 import { affinityOf, type ReadColumn } from "../../support/sql/exact.ts";
 import { isShownName } from "../../support/sql/own-names.ts";
 import { InvalidScan, maxExaminedRows, type OrderPart } from "./row-scan.ts";
@@ -93,6 +93,7 @@ function shownEntries(sql: Sql): readonly SchemaEntry[] {
       (entry) => entry.type === "view" || isVirtual(entry) || (entry.type === "table" && ordinary.has(entry.name)),
     )
     .filter(({ name }) => isShownName(name))
+    .concat(readSetAside(sql).flatMap((name) => readSchema(sql, name)))
     .toSorted((one, other) => (one.name < other.name ? -1 : 1));
 }
 

@@ -11,7 +11,7 @@
 import { folded, tokensOf } from "./tokens.ts";
 import type { Sql } from "./sql.ts";
 import { deleteWithoutActions } from "./forced-deletion.ts";
-import { isLocalName, triggerPrefix } from "./own-names.ts";
+import { asidePrefix, isLocalName, triggerPrefix } from "./own-names.ts";
 import {
   dropAll,
   listed,
@@ -63,6 +63,12 @@ export function machineTables(sql: Sql): readonly string[] {
   );
   const ordinary = all.filter(({ name, text }) => text === "" && !shadows.includes(folded(name)));
   return ordinary.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
+}
+
+/** The tables in which this node has saved rows that a snapshot would have erased. */
+export function readSetAside(sql: Sql): readonly string[] {
+  const select = `SELECT name FROM sqlite_schema WHERE name GLOB '${asidePrefix}*'`;
+  return Array.from(sql.exec<{ name: string }>(select), ({ name }) => name);
 }
 
 export function isVirtual({ type, sql }: SchemaEntry): boolean {

@@ -94,7 +94,9 @@ export function isOwnName(name: string): boolean {
 
 /** Whether an operator may see the rows of this table. The other parts have results and requests of single callers. */
 export function isShownName(name: string): boolean {
-  return !isOwnName(name) || name === "replicated_values" || name === "replicated_schedules";
+  if (name === "replicated_values" || name === "replicated_schedules") return true;
+  // Rows that were set aside are the user's, and can be the only copy.
+  return !isOwnName(name) || name.startsWith(asidePrefix);
 }
 
 /** Returns an SQL condition that tests a column as `isOwnName` tests a name. */

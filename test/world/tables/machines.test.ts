@@ -1,10 +1,9 @@
 /** Tests the tables, rows and dumps of a state machine and an object through the HTTP API, on good days and on bad ones. */
 
-import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
-import { connect, RaftAdmin } from "../../../src/client/index.ts";
+import type { RaftAdmin } from "../../../src/client/index.ts";
 import { exactlyOnce } from "../../../src/group/state-machines/exactly-once.ts";
 import { exportParts } from "../../../src/deployment/tables/dump/export-parts.ts";
 import { sqlDump } from "../../../src/deployment/tables/dump/sql-dump.ts";
@@ -26,6 +25,7 @@ import {
   nodeClassOf,
   Scene,
 } from "../machines/scene.ts";
+import { dump, load, operate, vars } from "./operator.ts";
 
 /** Each command is a list of statements. */
 const machine = nodeClassOf((sql: Sql) => {
@@ -36,28 +36,10 @@ const machine = nodeClassOf((sql: Sql) => {
   return exactlyOnce(sql, { apply: (all) => all.map(({ command }) => run(command)), query: (query) => query });
 });
 
-const vars = { RAFT_OPEN: "loopback" };
 const send = (scene: Scene, ...statements: string[]) =>
   scene.run((caller) => caller.group().propose(JSON.stringify(statements)));
 
-function operate<Result>(scene: Scene, work: (admin: RaftAdmin) => Promise<Result>, name = "own"): Promise<Result> {
-  return scene.run(({ env }) => {
-    const app = createApp();
-    const fetch = async (input: string | URL | Request, init?: RequestInit) =>
-      await app.fetch(new Request(input, init), env);
-    return work(new RaftAdmin(connect({ url: "http://localhost", group: `RAFT_NODE/${name}`, fetch })));
-  });
-}
-
-const dump = (scene: Scene, node?: string): Promise<string> =>
-  operate(scene, async (admin) => (await collect(await admin.dump({ node }))).join(""));
 const page = (scene: Scene, node?: string) => operate(scene, (admin) => admin.listRows("t", { node }));
-
-function load(script: string): (statement: string) => unknown[][] {
-  const database = new DatabaseSync(":memory:");
-  database.exec(script);
-  return (statement) => database.prepare(statement).all().map(Object.values);
-}
 
 async function dumpOf(bytes: Uint8Array): Promise<string> {
   const parts = exportParts(() => Promise.resolve(new Blob([bytes]).stream() as ReadableStream<Uint8Array>));
