@@ -1,5 +1,6 @@
 /** Tests what the package makes each new isolate load and run. */
 
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { compileFunction } from "node:vm";
@@ -44,6 +45,7 @@ test.each([
       "src/store/etcd/",
       "src/store/backup/",
       "src/classes/",
+      "src/machines/",
       "src/store/http/openapi/",
       "src/deployment/",
       "node_modules/jose/",
@@ -67,6 +69,31 @@ function load(script: string, globals: Readonly<Record<string, unknown>>): void 
   const run = compileFunction(script, ["module", "require", ...Object.keys(globals)]);
   run.call(undefined, {}, () => platform, ...Object.values(globals));
 }
+
+/** Loads a script in a new process. Returns the globals that it has changed, with their members and those of their prototypes. */
+function changedGlobals(script: string): string[] {
+  const input = `
+    const membersOf = (name, owner) =>
+      Object.entries(Object.getOwnPropertyDescriptors(Object(owner))).map(([key, one]) => [name + key, one.value ?? one.get]);
+    const roots = [...Object.getOwnPropertyNames(globalThis), "Intl.DateTimeFormat"].filter((name) => !/^(process|\\w+Storage)$/.test(name));
+    const read = () => new Map(roots.flatMap((name) => {
+      const value = name.split(".").reduce((owner, key) => owner[key], globalThis);
+      return [[name, value], ...[value?.prototype ?? Object.getPrototypeOf(Object(value)), value].flatMap((owner) => membersOf(name + ".", owner))];
+    }));
+    // Node defines some globals at their first use.
+    const before = read() && read();
+    const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object, env: {} };
+    new Function("module", "require", ${JSON.stringify(script)})({}, () => platform);
+    console.log(JSON.stringify([...read()].flatMap(([name, value]) => (Object.is(before.get(name), value) ? [] : name))));`;
+  return JSON.parse(execFileSync(process.execPath, ["--no-warnings"], { input, encoding: "utf8" })) as string[];
+}
+
+test("a Worker with only the store wraps no global, unlike one with a state machine", async () => {
+  const store = await bundle('export * from "./src/worker.ts"; export { default } from "./src/worker.ts";');
+  expect(changedGlobals(store.script)).toEqual([]);
+  const wrapped = ["Date.now", "Math.random", "crypto.randomUUID", "crypto.subtle", "Intl.DateTimeFormat.format"];
+  expect(changedGlobals((await bundle(counter)).script)).toEqual(expect.arrayContaining(wrapped));
+});
 
 test("the OpenAPI document is not built while the script loads", () => {
   const { script } = all;

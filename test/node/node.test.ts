@@ -49,6 +49,7 @@ beforeEach(() => {
   const stored = storage.open()!;
   node = new Node(stored, options, {
     membership: membershipOf(stored),
+    kind: "store",
     version: "0.10.0",
     join: () => Promise.reject(new Error("no node responds")),
     storage,

@@ -32,15 +32,10 @@ const notWrapped = refusal(
 );
 
 /** Returns null if the call may reach the node's state machine. */
-export function otherMachineRefusal(
-  path: string,
-  headers: Headers,
-  node: Node,
-  sql: Sql,
-  runsClass: boolean,
-): Refused | null {
+export function otherMachineRefusal(path: string, headers: Headers, node: Node, sql: Sql): Refused | null {
   const meant = machinePaths.has(path) ? headers.get(internalHeader.machine) : null;
   const machine: Partial<HostedMachine> = node.environment.machine;
+  const runsClass = node.environment.kind === "object";
   if (meant === "once") {
     // A program's own wrapper around `exactlyOnce` may pass on only the members that it knows.
     const isWrapped = machine.readsEnvelopes ?? machine.tables?.includes(keptResultsTable) === true;

@@ -6,6 +6,7 @@
  */
 
 import { parseJson } from "../../support/json/json.ts";
+import type { GroupKind } from "../protocol/calls.ts";
 import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../protocol/tables.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
 import { hasTable, machineTables, readDefinitions, readSetAside, storesRows } from "../../support/sql/definitions.ts";
@@ -28,7 +29,7 @@ export function readTables(
   id: string,
   lifecycle: NodeLifecycle,
   sql: Sql,
-  runsClass: boolean,
+  kind: GroupKind,
 ): Response {
   const node = lifecycle.running?.node;
   const by: AnsweredBy = node?.answeredBy() ?? nodeless(id);
@@ -36,7 +37,7 @@ export function readTables(
   if (node?.driver.isActive === true) node.driver.current(node.nowMs());
   const stored = lifecycle.tables.existing()?.storage.peek() ?? null;
   if (stored === null) return refuse(notLeader, by);
-  if (!runsClass && hasTable(sql, "kv_meta")) return refuse(ofStore, by);
+  if (kind !== "object" && hasTable(sql, "kv_meta")) return refuse(ofStore, by);
   const { groupId, lastIndex, configuration, replica } = stored;
   const isDoubted =
     replica.dispute !== undefined || replica.divergence?.isRebuilt === false || replica.isEmptied === true;

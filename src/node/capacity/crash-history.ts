@@ -13,7 +13,6 @@ import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
-import type { FailureMemory } from "../turn/failed-commands.ts";
 import type { StoreSize } from "./store-size.ts";
 
 /** Why instances of a node have ended themselves, one after the other. */
@@ -55,11 +54,11 @@ const maxRemembered = 10_000;
 export class CrashHistory {
   private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
   private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
-  private readonly failures = new BoundedMap<string, FailureMemory>(maxRemembered);
+  private readonly memories = new BoundedMap<string, object>(maxRemembered);
 
-  /** @param node names a storage and its group, because another group of the same name has the same terms */
-  failuresOf(node: string): FailureMemory {
-    return this.failures.ensure(node, () => ({ ledTerms: [], abandonedIndex: 0, fatal: null }));
+  /** Returns the object in which an application hands its own findings on to the next instances. It is empty at first. */
+  memoryOf(node: string): object {
+    return this.memories.ensure(node, () => ({}));
   }
 
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
@@ -122,7 +121,7 @@ export class CrashHistory {
   forget(): void {
     this.crashes.clear();
     this.caps.clear();
-    this.failures.clear();
+    this.memories.clear();
   }
 }
 

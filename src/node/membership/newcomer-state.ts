@@ -6,11 +6,17 @@ import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { Driver } from "../turn/driver.ts";
 import { attributesOf } from "../storage/attributes.ts";
 
+interface Replay {
+  readonly rules: number;
+  /** See `Application.forbidsReplay`. */
+  readonly isForbidden: boolean;
+}
+
 /**
  * Deletes the first entry of the log, so that a new member gets a snapshot instead of replaying the log. That is needed
  * where a replay may lead to another state than this node's:
  *
- * - The state machine is a user's. Its code may have changed since it applied the entries.
+ * - The application forbids it.
  * - The log began under a release up to 0.2.0, where the outcome of a command depends on the node's past. New members
  *   could agree on other outcomes than the acknowledged ones, and replace the nodes that have those.
  * - The states of the nodes differ, and none has a majority (a dispute). By adding a node, the operator then chooses
@@ -18,12 +24,16 @@ import { attributesOf } from "../storage/attributes.ts";
  *
  * Each node does this, because the leader may change before the new member has its state.
  */
-export function preventReplay(driver: Driver, snapshots: SnapshotStore, rules: number, nowMs: number): void {
+export function preventReplay(
+  driver: Driver,
+  snapshots: SnapshotStore,
+  { rules, isForbidden }: Replay,
+  nowMs: number,
+): void {
   const { log, configuration } = driver.raft;
   if (!driver.isActive || log.firstIndex !== 1 || driver.applier.stateIndex === 0) return;
   if (members(configuration).every((id) => attributesOf(configuration, id) === null)) return;
   const beganEarlier = rules >= firstGuardedRules && (log.read(1, 1, 0)[0]?.rules ?? 0) < firstGuardedRules;
-  const isOwn = driver.failures !== undefined;
-  if (!isOwn && !beganEarlier && driver.replica.divergence?.state !== "disputed") return;
+  if (!isForbidden && !beganEarlier && driver.replica.divergence?.state !== "disputed") return;
   if ((snapshots.refusal?.() ?? null) === null) driver.turn(nowMs, () => driver.snapshots.compactTo(1));
 }

@@ -39,8 +39,8 @@ const members = {
     ],
   ],
   StateMachine: ["apply", ["mayDiffer", "minRules"]],
-  ReplicatedObject: ["createStateMachine", ["createMessageReader", "createSnapshots"]],
-  KeyValueNode: ["createStateMachine", ["createMessageReader", "createSnapshots"]],
+  ReplicatedObject: ["createStateMachine", ["createMessageReader"]],
+  KeyValueNode: ["createStateMachine", ["createMessageReader"]],
 } as const;
 
 let folder: string;

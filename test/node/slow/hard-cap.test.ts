@@ -83,6 +83,7 @@ class SmallStore {
       { ...options, heartbeatMs: 1000, electionMinMs: 4000, electionMaxMs: 8000 },
       {
         membership: membershipOf(stored),
+        kind: "store",
         version: "0.10.0",
         join: () => Promise.reject(new Error("no node responds")),
         storage,

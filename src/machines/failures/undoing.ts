@@ -5,19 +5,27 @@
  * the instance ends before the platform commits the turn. The next instance then fails the command without running it.
  */
 
-import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
+import { isAccountLimit, platformRefusalOf } from "../../node/protocol/platform-refusals.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { RowHash } from "../../support/sql/row-hash.ts";
-import type { HostedMachine } from "../contract/internal.ts";
-import type { CommittedCommand } from "../state-machine.ts";
+import type { HostedMachine } from "../../node/contract/internal.ts";
+import type { CommittedCommand } from "../../node/state-machine.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { ownText } from "../../support/memory/own-text.ts";
-import { diskError, messageOf } from "../base/refusals.ts";
-import type { EntryId } from "../base/skips.ts";
-import type { FailedCommandsHost, FailureMemory } from "./failed-commands.ts";
+import { diskError, messageOf } from "../../node/base/refusals.ts";
+import type { EntryId } from "../../node/base/skips.ts";
+import type { ApplySteps, Thrown } from "../../node/turn/failures.ts";
 
-/** What lets a node go on after an exception of a user's state machine. */
-export interface OwnMachine extends FailedCommandsHost {
+/** What the instances of a node hand on to each other, in the memory of their isolate. */
+export interface UndoingMemory {
+  /** The last commands that could be undone only by ending the instance, by their hashes. */
+  fatal?: Map<string, { readonly untilMs: number; readonly message: string }> | undefined;
+  /** Set when an unknown command of a batch has ended an instance. */
+  appliesSingly?: boolean;
+}
+
+export interface UndoingHost {
+  readonly memory: UndoingMemory;
   /** Runs work whose writes an exception rolls back, without the rest of the turn. */
   undoable<Result>(work: () => Result): Result;
   /** See `MachineGuard.command`. */
@@ -26,18 +34,6 @@ export interface OwnMachine extends FailedCommandsHost {
   renew(): HostedMachine;
   /** Ends the instance, and so undoes its turn. The next one does not pause, because it knows more than this one. */
   restart(error: Error): void;
-}
-
-/** The first entry that was not applied, because the state machine has thrown. */
-export interface Thrown {
-  readonly entry: Entry;
-  readonly error: unknown;
-}
-
-export interface UndoingHost<Returned> {
-  readonly applier: { applying: EntryId | null };
-  apply(entries: readonly Entry[]): Returned;
-  renewed(machine: HostedMachine): void;
 }
 
 /** A row that is too large, or a conflict whose resolution is `ROLLBACK` (workerd, 2027-01). */
@@ -51,34 +47,34 @@ const maxLateSteps = 100;
 const none: readonly Entry[] = [];
 const resolved = Promise.resolve();
 
-export class Undoing<Returned> {
-  private readonly own: OwnMachine;
-  private readonly host: UndoingHost<Returned>;
+export class Undoing {
+  private readonly host: UndoingHost;
+  private readonly applier: { applying: EntryId | null };
   /** The applied commands that have started the microtask which is running. */
   private late = none;
   private isEnding = false;
 
-  constructor(own: OwnMachine, host: UndoingHost<Returned>) {
-    this.own = own;
+  constructor(host: UndoingHost, applier: { applying: EntryId | null }) {
     this.host = host;
+    this.applier = applier;
   }
 
   /** Applies commands until the state machine throws at one. A batch that throws is undone, and repeated in single commands. */
-  attempt(entries: readonly Entry[], keep: (applied: readonly Entry[], returned: Returned) => void): Thrown | null {
-    const { memory } = this.own;
+  attempt<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): Thrown | null {
+    const { memory } = this.host;
     const isSingle = entries.length === 1;
     let error: unknown = entries.map((entry) => fatalError(memory, entry)).find((one) => one !== undefined);
     if (error === undefined && (isSingle || memory.appliesSingly !== true)) {
       try {
-        keep(entries, this.applyTraced(entries));
+        steps.keep(entries, this.applyTraced(entries, steps));
         return null;
       } catch (error_) {
-        this.renew(entries, error_);
+        steps.renewed(this.renew(entries, error_));
         error = error_;
       }
     }
     for (const entry of entries) {
-      const thrown = isSingle ? { entry, error } : this.attempt([entry], keep);
+      const thrown = isSingle ? { entry, error } : this.attempt([entry], steps);
       if (thrown !== null) return thrown;
     }
     return null;
@@ -89,25 +85,25 @@ export class Undoing<Returned> {
    * before its microtasks are over, so no caller has the command's result.
    */
   blameWrite(head: string): void {
-    const { own } = this;
+    const { host } = this;
     const [entry, other] = this.late;
     if (entry === undefined) return;
     const error = new Error(
       `apply() wrote after it had returned, as behind an await: ${head}. Call only synchronous functions in apply().`,
     );
-    if (other === undefined) rememberFatal(own.memory, entry, error);
-    else own.memory.appliesSingly = true;
+    if (other === undefined) rememberFatal(host.memory, entry, error);
+    else host.memory.appliesSingly = true;
     // The wait lets one restart serve all such commands of the turn.
-    if (!this.isEnding) repeatInMicrotasks((left) => left === 0 && own.restart(error));
+    if (!this.isEnding) repeatInMicrotasks((left) => left === 0 && host.restart(error));
     this.isEnding = true;
   }
 
   /** Microtasks run in the order of their queue. So all that `apply` starts stays between two chains that begin around it. */
-  private applyTraced(entries: readonly Entry[]): Returned {
+  private applyTraced<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): Returned {
     let applied = none;
     repeatInMicrotasks(() => (this.late = applied));
     try {
-      const returned = this.own.undoable(() => this.host.apply(entries));
+      const returned = this.host.undoable(() => steps.apply(entries));
       applied = entries;
       return returned;
     } finally {
@@ -116,33 +112,34 @@ export class Undoing<Returned> {
   }
 
   /** Replaces a state machine that has thrown. Throws its error again if the fault is the node's, or if the transaction has ended. */
-  private renew(entries: readonly Entry[], error: unknown): void {
-    const { own, host } = this;
-    const failed = entries.find(({ index }) => index === own.failedCommand()?.index);
-    host.applier.applying = failed ?? host.applier.applying;
+  private renew(entries: readonly Entry[], error: unknown): HostedMachine {
+    const { host, applier } = this;
+    const failed = entries.find(({ index }) => index === host.failedCommand()?.index);
+    applier.applying = failed ?? applier.applying;
     const reason = messageOf(error);
     if (diskError.test(reason) || isAccountLimit(platformRefusalOf(reason))) throw error;
     try {
-      host.renewed(own.renew());
+      const machine = host.renew();
+      applier.applying = null;
+      return machine;
     } catch (error_) {
       if (!endsTransaction.test(reason) || !messageOf(error_).includes(reason)) throw error_;
       // No start is possible, because the error has ended the transaction.
-      if (failed !== undefined) rememberFatal(own.memory, failed, error);
+      if (failed !== undefined) rememberFatal(host.memory, failed, error);
       throw error;
     }
-    host.applier.applying = null;
   }
 }
 
-function rememberFatal(memory: FailureMemory, entry: Entry, error: unknown): void {
+function rememberFatal(memory: UndoingMemory, entry: Entry, error: unknown): void {
   const message = ownText(messageOf(error).slice(0, maxFatal.messageLength));
   memory.fatal ??= new BoundedMap(maxFatal.commands);
   memory.fatal.set(hashOf(entry), { untilMs: entry.timeMs + fatalMs, message });
 }
 
 /** Returns the error of a command that would end the instance again, or undefined. */
-function fatalError({ fatal }: FailureMemory, entry: Entry): Error | undefined {
-  if (fatal === null || [...fatal.values()].every(({ untilMs }) => untilMs < entry.timeMs)) return undefined;
+function fatalError({ fatal }: UndoingMemory, entry: Entry): Error | undefined {
+  if (fatal === undefined || [...fatal.values()].every(({ untilMs }) => untilMs < entry.timeMs)) return undefined;
   const found = fatal.get(hashOf(entry));
   return found !== undefined && entry.timeMs <= found.untilMs ? new Error(found.message) : undefined;
 }

@@ -8,49 +8,27 @@
  */
 
 import { ByteReader, ByteWriter } from "../../support/bytes/records.ts";
-import type { FailedEntry } from "../protocol/calls.ts";
+import type { FailedEntry } from "../../node/protocol/calls.ts";
 import { isVoter, members } from "../../raft/configuration.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import { voteResult } from "../../raft/quorum.ts";
-import type { Raft } from "../../raft/raft.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import { exceptionText, refusal, type Refused } from "../base/refusals.ts";
-import { type EntryId, isAmong } from "../base/skips.ts";
-import type { Failure, Note, Skip } from "../divergence/note.ts";
-import type { Scheduler } from "./scheduler.ts";
+import { exceptionText, refusal, type Refused } from "../../node/base/refusals.ts";
+import { type EntryId, isAmong } from "../../node/base/skips.ts";
+import type { Failure, Note } from "../../node/divergence/note.ts";
+import type { Driver } from "../../node/turn/driver.ts";
+import type { ApplySteps, Failures, Thrown } from "../../node/turn/failures.ts";
+import { Undoing, type UndoingHost, type UndoingMemory } from "./undoing.ts";
 
-/** What the instances of a node hand on to each other, in the memory of their isolate. Its loss only prevents a verdict. */
-export interface FailureMemory {
+/** Its loss only prevents a verdict. */
+interface FailureMemory extends UndoingMemory {
   /** The latest terms in which this node has led. */
-  ledTerms: readonly number[];
+  ledTerms?: readonly number[];
   /** The last entry at which this node has given up. */
-  abandonedIndex: number;
-  /** The last commands that could be undone only by ending the instance, by their hashes (`Undoing`). */
-  fatal: Map<string, { readonly untilMs: number; readonly message: string }> | null;
-  /** Set when an unknown command of a batch has ended an instance. */
-  appliesSingly?: boolean;
+  abandonedIndex?: number;
 }
 
-export interface FailedCommandsDriver {
-  readonly raft: Raft;
-  readonly scheduler: Scheduler;
-  readonly applier: {
-    readonly stateIndex: number;
-    readonly skips: readonly Skip[];
-    readonly machine: { readonly idRules?: number };
-    applying: EntryId | null;
-  };
-  readonly replica: {
-    readonly isSuspended: boolean;
-    readonly predicts: boolean;
-    skip(skip: Skip, nowMs: number): void;
-  };
-  /** Ends the calls that wait for this node. */
-  endWaits(): void;
-  turn(nowMs: number): unknown;
-}
-
-export interface FailedCommandsHost {
+export interface FailureHost extends UndoingHost {
   readonly memory: FailureMemory;
   /** Called when this node has skipped a command at which it, or an earlier instance, has failed. */
   passed(failed: FailedEntry): void;
@@ -86,9 +64,10 @@ const scanBytes = 1024 * 1024;
  * thrown, or if every voter has. A node that has thrown has never applied the entry, but it may have answered with a
  * prediction before it restarted.
  */
-export class FailedCommands {
-  private readonly driver: FailedCommandsDriver;
-  private readonly host: FailedCommandsHost;
+export class FailedCommands implements Failures {
+  readonly undoing: Undoing;
+  private readonly driver: Driver;
+  private readonly host: FailureHost;
   /** The end of the log when this instance started. */
   private readonly foundIndex: number;
   private own: OwnFailure | null = null;
@@ -102,13 +81,13 @@ export class FailedCommands {
   /** The peers for which a verdict has waited in vain. The next one does not wait for them. */
   private readonly silent = new BoundedMap<NodeId, true>(maxPeers);
 
-  constructor(driver: FailedCommandsDriver, host: FailedCommandsHost) {
+  constructor(driver: Driver, host: FailureHost) {
+    this.undoing = new Undoing(host, driver.applier);
     this.driver = driver;
     this.host = host;
     this.foundIndex = driver.raft.log.lastIndex;
   }
 
-  /** The entry at which this node waits because it has thrown. */
   get failed(): FailedEntry | null {
     return this.own && { ...this.own.entry, reason: exceptionText(this.own.error) };
   }
@@ -117,19 +96,21 @@ export class FailedCommands {
     return this.own !== null;
   }
 
-  /** Whether the leader waits for an entry's outcome on this node. */
   get isAsked(): boolean {
     return this.notes.get(this.driver.raft.leader ?? "")?.note.failure !== undefined;
   }
 
-  /** Why this node takes no commands and no linearizable reads: it has waited for a verdict in vain. */
+  /** Null unless this node has waited for a verdict in vain. */
   get refusal(): Refused | null {
     if (this.own?.isStuck !== true) return null;
     return refusal("timeout", `apply() throws at entry ${this.own.entry.index}, and not all nodes have confirmed that`);
   }
 
-  /** Called when `apply` has thrown at an entry, and all from that entry on is undone. */
-  threw({ index, term }: Entry, error: unknown, nowMs: number): void {
+  attempt<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): Thrown | null {
+    return this.undoing.attempt(entries, steps);
+  }
+
+  threw({ entry: { index, term }, error }: Thrown, nowMs: number): void {
     const { raft, scheduler } = this.driver;
     this.own = { entry: { index, term }, error, term: raft.term, sinceMs: nowMs };
     raft.log.hold(index);
@@ -137,16 +118,14 @@ export class FailedCommands {
     scheduler.after(0, this.review);
   }
 
-  /** Throws the exception of `apply`, which ends this instance. */
   giveUp({ entry, error }: Pick<OwnFailure, "entry" | "error">): never {
     // The next instance runs the command again.
-    this.host.memory.fatal = null;
+    this.host.memory.fatal = undefined;
     this.host.memory.abandonedIndex = entry.index;
     this.driver.applier.applying = entry;
     throw error;
   }
 
-  /** Called when a skipped entry is passed. Returns what its caller gets, if this node knows the exception. */
   passed({ index }: EntryId): Refused | undefined {
     const failed = this.undone;
     if (failed?.index !== index) return undefined;
@@ -170,12 +149,12 @@ export class FailedCommands {
     this.silent.delete(peer);
   }
 
-  /** Called before each `Ready`. Throws the exception of `apply` if this node must not wait for a verdict. */
+  /** Throws the exception of `apply` if this node must not wait for a verdict. */
   beforeReady(nowMs: number): void {
     const { raft, replica } = this.driver;
     const { memory } = this.host;
-    if (raft.role === "leader" && memory.ledTerms.at(-1) !== raft.term) {
-      memory.ledTerms = [...memory.ledTerms.slice(1 - maxLedTerms), raft.term];
+    if (raft.role === "leader" && memory.ledTerms?.at(-1) !== raft.term) {
+      memory.ledTerms = [...(memory.ledTerms ?? []).slice(1 - maxLedTerms), raft.term];
     }
     this.followVerdicts(nowMs);
     if (this.own !== null && !this.verdicts.some(({ failed }) => failed.index === this.own?.entry.index)) {
@@ -289,7 +268,7 @@ export class FailedCommands {
     return {
       index: entry.index,
       inTerm: raft.term,
-      led: this.host.memory.ledTerms.filter((term) => term >= entry.term),
+      led: this.host.memory.ledTerms?.filter((term) => term >= entry.term) ?? [],
       // In this instance, an exception after an answered prediction would have ended it.
       mayHaveAnswered: replica.predicts && entry.index <= this.foundIndex,
     };

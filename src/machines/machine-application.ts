@@ -1,0 +1,145 @@
+/** Connects the guard, the undoing of failed commands and the backups of a user's state machine with its node. */
+
+import type { Application, BuiltNode, OpenState } from "../node/application.ts";
+import type { Refused } from "../node/base/refusals.ts";
+import { crashes, isStorageFull } from "../node/capacity/crash-history.ts";
+import type { HostedMachine } from "../node/contract/internal.ts";
+import { log } from "../node/metrics/log-lines.ts";
+import type { Node } from "../node/node.ts";
+import type { ApplicationHost } from "../node/node-object.ts";
+import { transferPath } from "../node/protocol/machine-exports.ts";
+import { awaitsImport } from "../node/protocol/membership.ts";
+import { BucketRegistrar } from "../node/registry/registrar.ts";
+import type { Identity, NodeName } from "../node/storage/storage.ts";
+import type { Sql } from "../support/sql/sql.ts";
+import { ExportCalls } from "./calls/export-calls.ts";
+import { RescueCalls } from "./calls/rescue-calls.ts";
+import { FailedCommands, type FailureHost } from "./failures/failed-commands.ts";
+import { MachineGuard } from "./guard/machine-guard.ts";
+import { BackupNotices } from "./snapshot/backup-notices.ts";
+import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
+
+export class MachineApplication implements Application {
+  readonly kind = "machine";
+  /** The user's code may have changed since it applied the entries. */
+  readonly forbidsReplay = true;
+  private readonly host: ApplicationHost;
+  private readonly create: (sql: Sql) => HostedMachine;
+  private readonly exports: ExportCalls;
+  private readonly rescues: RescueCalls;
+  private guard: MachineGuard | undefined;
+  /** The parts of the node that was built last. A Worker without a bucket for backups has no notices. */
+  private notices: BackupNotices | undefined;
+  private failures: FailedCommands | undefined;
+  private hasRefusedWrite = false;
+
+  constructor(host: ApplicationHost, create: (sql: Sql) => HostedMachine) {
+    const { lifecycle, ctx } = host;
+    this.host = host;
+    this.create = create;
+    const notices = (): BackupNotices | undefined => this.notices;
+    this.exports = new ExportCalls(lifecycle, (work) => ctx.storage.transactionSync(work), notices);
+    this.rescues = new RescueCalls({ ...host, notices, openSnapshots: () => this.snapshotsOver(ctx.storage.sql) });
+  }
+
+  isRegistered(): boolean {
+    return true;
+  }
+
+  open(sql: Sql): OpenState {
+    const snapshots = this.snapshotsOver(sql);
+    const guard = (this.guard ??= new MachineGuard(this.host.ctx.storage, (head) => this.refusedWrite(head)));
+    const createMachine = (): HostedMachine =>
+      snapshots.createMachine((own, world) => guard.create(own, this.create, world));
+    const renew = (): HostedMachine => {
+      snapshots.undone();
+      return createMachine();
+    };
+    return {
+      snapshots,
+      createMachine,
+      partsOf: (built) => {
+        const notices = (this.notices = this.noticesOf(built));
+        return {
+          turnEnded: () => notices?.review(),
+          failuresOf: (driver) => (this.failures = new FailedCommands(driver, this.failureHost(built.identity, renew))),
+        };
+      },
+    };
+  }
+
+  takeAlarm(): Promise<void> | undefined {
+    return this.rescues.isScratch ? this.rescues.endTrial() : undefined;
+  }
+
+  rescue(path: string, body: Uint8Array, name: NodeName): Response | Promise<Response> {
+    return path === transferPath.trial ? this.rescues.try(body, name) : this.rescues.answer(body, name);
+  }
+
+  transfer(path: string, body: Uint8Array, node: Node): Response {
+    return path === transferPath.export ? this.exports.export(body, node) : this.exports.import(body, node);
+  }
+
+  admit(node: Node): Refused | null {
+    const refused = this.exports.callRefusal(node);
+    if (refused === null) this.notices?.used();
+    return refused;
+  }
+
+  private snapshotsOver(sql: Sql): MachineSnapshots {
+    const { ctx, lifecycle } = this.host;
+    // A full disk counts as a crash, so that the next instance knows its size.
+    const abort = (reason: string): void => (isStorageFull(reason) ? lifecycle.running?.node : ctx)?.abort(reason);
+    return new MachineSnapshots(sql, (work) => ctx.storage.transactionSync(work), abort);
+  }
+
+  private noticesOf({ identity, node, isMember, nowMs, arm }: BuiltNode): BackupNotices | undefined {
+    const { ctx, env, binding, budget } = this.host;
+    if (env.RAFT_BACKUPS === undefined) return undefined;
+    return new BackupNotices({
+      sql: ctx.storage.sql,
+      group: identity.group,
+      registrar: new BucketRegistrar(env.RAFT_BACKUPS, binding, budget),
+      raft: () => node().driver.raft,
+      isServing: () => isMember() && !awaitsImport(node().membership.settings),
+      nowMs,
+      arm,
+    });
+  }
+
+  private refusedWrite(head: string): void {
+    const { lifecycle } = this.host;
+    if (lifecycle.hasEnded) return;
+    if (!this.hasRefusedWrite) {
+      const { group = lifecycle.name, node = "" } = lifecycle.identity() ?? {};
+      const reason = `A write in a read, or after apply() has returned, as behind an await, is refused: ${head}`;
+      log({ event: "write_refused", group, node, reason });
+    }
+    this.hasRefusedWrite = true;
+    if (lifecycle.running !== null) this.failures?.undoing.blameWrite(head);
+  }
+
+  private failureHost({ group, node, groupId, storageId }: Identity, renew: () => HostedMachine): FailureHost {
+    const { lifecycle, ctx } = this.host;
+    return {
+      // Another group of the same name has the same terms.
+      memory: crashes.memoryOf(`${groupId} ${storageId} ${lifecycle.name}`),
+      undoable: (work) => ctx.storage.transactionSync(work),
+      failedCommand: () => this.guard?.command ?? null,
+      renew,
+      restart: (error) => {
+        if (lifecycle.hasEnded) return;
+        lifecycle.hasEnded = true;
+        try {
+          lifecycle.running?.node.driver.abort(error);
+        } catch {
+          // It throws to end its caller, and this one is a microtask of its own.
+        }
+      },
+      passed: ({ index: entry, reason }) => {
+        log({ event: "command_failed", group, node, entry, reason });
+        if (crashes.of(lifecycle.name, Date.now())?.isFull === false) crashes.forgetCrash(lifecycle.name);
+      },
+    };
+  }
+}
