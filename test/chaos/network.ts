@@ -5,7 +5,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, request } from "undici";
-import { decodeBase64 } from "../../src/support/bytes/base64.ts";
 import { internalHeader } from "../../src/node/protocol/calls.ts";
 import type { Random } from "../sim/random.ts";
 import { deliveryPath, nodeOf } from "./routed-namespace.ts";
@@ -120,7 +119,7 @@ export class Network {
       const headers = passedOn(incoming.headers);
       const call: Call = { name, path, method: incoming.method === "GET" ? "GET" : "POST", headers, body };
       const isOfPeers = betweenNodes.has(path);
-      if (!(await this.passes(from, to, contentOf(call).length, isOfPeers))) return this.vanish(outgoing);
+      if (!(await this.passes(from, to, call.body.length, isOfPeers))) return this.vanish(outgoing);
       if (path === streamPath) {
         const opened = await this.open(to, call);
         return await this.stream(from, to, opened, outgoing);
@@ -130,9 +129,9 @@ export class Network {
         void this.forward(to, call).catch(() => {});
       }
       const answer = await this.forward(to, call);
-      if (!(await this.passes(to, from, contentOf(answer).length, isOfPeers))) return this.vanish(outgoing);
+      if (!(await this.passes(to, from, answer.body.length, isOfPeers))) return this.vanish(outgoing);
       this.counts.passed += 1;
-      this.onExchange({ from, to, path, request: contentOf(call), answer: contentOf(answer) });
+      this.onExchange({ from, to, path, request: call.body, answer: answer.body });
       outgoing.writeHead(answer.status, answer.headers).end(answer.body);
     } catch {
       // The process has ended, so the caller's connection breaks.
@@ -234,12 +233,6 @@ interface Call extends Message {
 
 interface Answer extends Message {
   readonly status: number;
-}
-
-/** The body, wherever it is. */
-function contentOf({ headers, body }: Message): Uint8Array {
-  const text = headers[internalHeader.shortBody] ?? "";
-  return text === "" ? body : (decodeBase64(text) ?? body);
 }
 
 async function readAll(incoming: IncomingMessage): Promise<Uint8Array> {

@@ -12,7 +12,7 @@ import { connectOptions } from "../../src/client/transport/connect-options.ts";
 import { fakeBucket } from "../store/backup/fake-bucket.ts";
 import { FakeNamespace } from "../group/fake-namespace.ts";
 import { TestWorker } from "../group/test-worker.ts";
-import { loadClient } from "../released/nodes.ts";
+import { loadClient, previousRelease } from "../released/nodes.ts";
 import { unknownNames } from "../support/unknown-names.ts";
 import { allDoors, callMethod, type Door, type Options, optionsWith } from "./option-samples.ts";
 
@@ -153,21 +153,15 @@ describe.each(entrances)("%s", (title, door) => {
   });
 });
 
-test("the Worker accepts what the client of 0.9.0 sends for each option", async () => {
-  const released = await loadClient("524590e7");
+test("the Worker accepts what the client of the previous release sends for each option", async () => {
+  const released = await loadClient(previousRelease);
   const refusals: unknown[] = [];
   const old = await Store.filled(released);
   for (const door of allDoors(released)) {
-    // That release lacks the newer methods and options.
+    // That release lacks the newer methods.
     if (door.name.startsWith("admin.") && !(door.method in released.RaftAdmin.prototype)) continue;
-    for (const [option, sample] of Object.entries(door.samples).filter(([name]) => name !== "revive_tokens")) {
-      const options = optionsWith(door, option, sample);
-      // Its `refundLimit` takes no result of `limit`.
-      const refusal = await old.refusalOf(() =>
-        door.method === "refundLimit"
-          ? callMethod(old.raft, door.method, ["l", options])
-          : door.call(old.raft, options),
-      );
+    for (const [option, sample] of Object.entries(door.samples)) {
+      const refusal = await old.refusalOf(() => door.call(old.raft, optionsWith(door, option, sample)));
       if (refusal !== undefined) refusals.push([door.name, option, refusal]);
     }
   }

@@ -3,7 +3,6 @@
 import * as fc from "fast-check";
 import { maxBatchCommands } from "../../src/node/protocol/batch.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../src/node/protocol/calls.ts";
-import { encodeBase64 } from "../../src/support/bytes/base64.ts";
 import { encodeCommand } from "../../src/store/model/command-codec.ts";
 import { encodeQuery } from "../../src/store/model/query-codec.ts";
 import { decodeResult } from "../../src/store/model/result-codec.ts";
@@ -86,7 +85,6 @@ const oddHeaders = ["", "0", "-1", "NaN", "1e400", "9".repeat(40), "stale", "lin
 const inputs = fc.record({
   to: fc.constantFrom("leader", "leader", "n2", "n3"),
   call: calls,
-  isInHeader: fc.boolean(),
   headers: fc.oneof(
     { weight: 4, arbitrary: fc.constant([]) },
     {
@@ -119,21 +117,21 @@ class InternalSession implements FuzzSession<Input> {
   private readonly group = new LiveGroup();
   private taken = 0;
 
-  async take({ to, call: { path, body }, isInHeader, headers }: Input): Promise<Outcome> {
+  async take({ to, call: { path, body }, headers }: Input): Promise<Outcome> {
     this.taken += 1;
     const node = path === internalPath.join ? newcomer : to === "leader" ? this.group.leader : to;
     const leaving = new AbortController();
     try {
-      const bytes = Uint8Array.from(body);
-      const parts = isInHeader
-        ? { method: "GET", body: null, headers: { [internalHeader.shortBody]: encodeBase64(bytes) } }
-        : { method: "POST", body: bytes, headers: {} };
       const named = {
         [internalHeader.group]: "default",
         [internalHeader.node]: node,
         [internalHeader.timeoutMs]: "200",
       };
-      const init = { ...parts, headers: { ...parts.headers, ...named, ...Object.fromEntries(headers) } };
+      const init = {
+        method: "POST",
+        body: Uint8Array.from(body),
+        headers: { ...named, ...Object.fromEntries(headers) },
+      };
       const outcome = await this.group.run(this.taken, async () => {
         return await this.checkAnswer(path, await this.group.call(node, path, { ...init, signal: leaving.signal }));
       });

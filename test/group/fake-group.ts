@@ -321,6 +321,7 @@ export class FakeGroup {
     const status: NodeStatus = {
       id,
       group: this.name,
+      kind: "store",
       role: isLeader ? "leader" : "follower",
       term: this.term,
       leader: this.leader,

@@ -9,9 +9,6 @@ import { metered } from "./meter.ts";
 
 export { Meter } from "./meter.ts";
 
-/** Set by the bundler. 0.9.0 needs `tables`, and refuses `ctx`. */
-declare const isRelease090: boolean;
-
 const bytesOf = (value: number): Uint8Array => new TextEncoder().encode(String(value));
 const numberOf = (bytes: Uint8Array): number => Number(new TextDecoder().decode(bytes));
 
@@ -19,7 +16,6 @@ export class Counter extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     createCounter(sql);
     return exactlyOnce(sql, {
-      ...(isRelease090 && { tables: ["counter"] }),
       apply: (commands) => commands.map(() => bytesOf(addOne(sql))),
       query: () => bytesOf(totalOf(sql)),
     });
@@ -36,7 +32,7 @@ const timeoutMs = 60_000;
 const cluster = new ClusterClient();
 
 function group({ env, ctx, name }: Call) {
-  return raftGroup(env.RAFT_NODE, name, { timeoutMs, ...(!isRelease090 && { ctx }) });
+  return raftGroup(env.RAFT_NODE, name, { timeoutMs, ctx });
 }
 
 function target({ env, name }: Call) {

@@ -1,6 +1,5 @@
 /** Runs one of this folder's Workers in a workerd of its own, with the source of any clone. */
 
-import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Plugin } from "esbuild";
@@ -52,11 +51,10 @@ export async function startMetered(kind: Kind, source: Source, variables: object
     compatibilityDate,
     compatibilityFlags,
     classes: { ...kinds[kind].classes, METER: "Meter" },
-    // As in a new project. One of 0.9.0 had `RAFT_FORMAT`.
+    // As in a new project.
     variables: {
       RAFT_MEMBERS: members,
       RAFT_HISTORY: { keepRevisions: 100_000 },
-      RAFT_FORMAT: "0.8",
       RAFT_OPEN: "loopback",
       ...variables,
     },
@@ -121,7 +119,5 @@ async function scriptOf(kind: Kind, { root, isNext = false }: Source): Promise<s
     `export { default } from ${main}`,
   ];
   const stdin = { contents: lines.join("\n"), resolveDir: projectPath };
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
-  const define = { isRelease090: String(version === "0.9.0") };
-  return (await bundle({ stdin, define, plugins: [inClone], ignoreAnnotations: true })).script;
+  return (await bundle({ stdin, plugins: [inClone], ignoreAnnotations: true })).script;
 }

@@ -130,7 +130,7 @@ export class MethodCall {
   }
 }
 
-export function lacksMethod(result: CallResult, prefix: string): boolean {
+function lacksMethod(result: CallResult, prefix: string): boolean {
   return (
     result.kind === "threw" && result.error instanceof TypeError && result.error.message.includes(`no method ${prefix}`)
   );

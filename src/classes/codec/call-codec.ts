@@ -16,10 +16,7 @@ import { type Attachments, decodeValue, encodeUpTo, encodeValue } from "./values
 const formatVersion = 1;
 /** The flag `mustHaveMoved` is encoded as this prefix of the method. */
 const movedPrefix = "#moved ";
-/**
- * A caller's key is encoded as this prefix of the method, and its tags in hex. A leader of 0.9.0 finds no such method, so
- * it refuses the call instead of ignoring the key.
- */
+/** A caller's key is encoded as this prefix of the method, and its tags in hex. */
 export const keyPrefix = "#key ";
 const keyedMethod = new RegExp(`^${keyPrefix}([0-9a-f]{${2 * tagBytes}})([0-9a-f]{${2 * tagBytes}}) `);
 export const seedBytes = 32;

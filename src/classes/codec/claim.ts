@@ -43,7 +43,7 @@ export interface Claim {
   readonly head?: PackedResponse;
 }
 
-/** A claim travels as an error, which is the form that 0.9.0 sends and reads. */
+/** A claim travels as an error, which is the form that 0.10.0 sends and reads. */
 export function asError(goesOn: Claim): Error {
   const message = "The call goes on in the object.";
   return Object.assign(new Error(message), { goesOn });

@@ -11,7 +11,7 @@ import { type Change, endsDefinitions } from "../tables/recorder.ts";
 
 /** The first byte of each record. The commands that callers send begin with 1, so the two can't be confused. */
 const formatVersion = 3;
-/** The same layout, for a command whose result may share its row (`KeptResults`). 0.9.0 can't read it. */
+/** The same layout, for a command whose result may share its row (`KeptResults`). */
 const sharingVersion = 4;
 /**
  * The format before `formatVersion`. Its commands can still be applied. Its migrations can't, because in that format each node

@@ -66,7 +66,7 @@ export class Refusals {
   store(): void {
     const { row, sql } = this;
     if (this.isStored || row === undefined || !hasTable(sql, "replicated_state")) return;
-    // 0.9.0 reads the last column after a rollback.
+    // The last column is unused, but stored tables have it.
     sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, method, reason, at_ms, fails_call)`);
     sql.exec(`REPLACE INTO ${table} VALUES (1, ?, ?, ?, 0)`, row.method, row.reason, row.atMs);
     this.isStored = true;

@@ -51,8 +51,8 @@ const rowBytes = 100;
 const encoder = new TextEncoder();
 
 /**
- * Precedes the JSON that a program has declared public. Nodes of 0.9.0 report the private data of their connections,
- * which stays in rows and messages after a deploy. The mark is white space, so that those nodes can pass it on.
+ * Precedes the JSON that a program has declared public, because rows and messages of 0.9.0 have the private data of their
+ * connections. The mark is white space, so that it can stay in a message.
  */
 const publicMark = " ";
 /** All connections of a message come from one report, so the first one stands for all. */

@@ -2,8 +2,7 @@
  * Carries the pending effects of an object in its export.
  *
  * They may have been sent since the export, so only the caller of a restore can decide whether to send them. They
- * travel as a fourth block of a page that replaces an empty range of the schedules. 0.9.0 reads only three blocks, so
- * it restores such an export without its effects, as it does its own.
+ * travel as a fourth block of a page that replaces an empty range of the schedules.
  */
 
 import { ApiError } from "../../group/base/errors.ts";

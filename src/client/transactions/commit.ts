@@ -69,7 +69,7 @@ export class Commit {
 
   constructor(api: Api, lines: readonly Txn[]) {
     this.#lines = lines;
-    this.#idempotencyKey = api.nextKey();
+    this.#idempotencyKey = api.nextKey("lines");
   }
 
   /**

@@ -33,7 +33,7 @@ const kinds = new WeakMap<Env, GroupKind>();
 
 /**
  * Whether `RAFT_NODE` has the key-value store, and not a user's state machine. It creates no group. If no object tells
- * its kind, as none of 0.9.0 does, it counts as the store.
+ * its kind, it counts as the store.
  */
 export async function runsStore(env: Env): Promise<boolean> {
   if (!hasStore(env)) return false;

@@ -83,7 +83,7 @@ export const limitedMark = "limited.";
  */
 export const endsAtHeader = "x-raft-ends-at-ms";
 
-/** Request for a stream: the caller can decode `Sink.storages` in a message. A Worker of 0.9.0 can't. */
+/** Request for a stream: the caller can decode `Sink.storages` in a message. A node of 0.10.0 sends them only then. */
 export const storagesHeader = "x-raft-storages";
 
 /** Request for a stream or a WebSocket: the id of the client's token, for `internalPath.disconnect`. */

@@ -1,7 +1,7 @@
 /** The version of the running code. */
 
 /** That of package.json, which the compiled package can't import. A test compares the two. */
-export const packageVersion = "0.10.0";
+export const packageVersion = "0.11.0";
 
 /** @param deployed Cloudflare's version metadata, which distinguishes two deploys of one package */
 export function versionOf(deployed: { readonly id: string } | undefined): string {

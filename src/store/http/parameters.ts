@@ -140,12 +140,12 @@ export function decodeCursor(text: string): Uint8Array | undefined {
   return bytes.subarray(1);
 }
 
-/** Ends the cursor of a reverse list. It is not base64url, so 0.9.0 refuses such a cursor instead of misreading it. */
-export const reverseSuffix = ".r";
+/** Ends the cursor of a reverse list. The client of 0.10.0 adds a second one. */
+const reverseMarks = /(?:\.r){1,2}$/;
 
 /** The cursor of a list of keys, which also has the list's direction. */
 export function encodeListCursor(key: Uint8Array | null, reverse: boolean): string | null {
-  return key && encodeCursor(key) + (reverse ? reverseSuffix : "");
+  return key && encodeCursor(key) + (reverse ? ".r" : "");
 }
 
 /**
@@ -158,8 +158,8 @@ export function decodeListCursor(
   reverse: boolean | undefined,
   refuse: (rule: string) => never,
 ): { readonly after: Uint8Array | null; readonly reverse: boolean } {
-  const wasReverse = text.endsWith(reverseSuffix);
-  const after = text === "" ? null : decodeCursor(wasReverse ? text.slice(0, -reverseSuffix.length) : text);
+  const wasReverse = reverseMarks.test(text);
+  const after = text === "" ? null : decodeCursor(text.replace(reverseMarks, ""));
   if (after === undefined) return refuse(cursorRule);
   if (wasReverse && reverse === undefined) {
     return refuse("is from a reverse list, so set reverse to true to continue, or to false to turn back");

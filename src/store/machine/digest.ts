@@ -10,7 +10,7 @@ import type { StoreParts } from "./store-parts.ts";
 
 /**
  * The tables that the digest leaves out. Nodes merge the index and store usages at different times, so these tables and
- * `unequalCounter` differ between equal stores. `kv_conversion` does not differ, but 0.9.0 leaves it out,
+ * `unequalCounter` differ between equal stores. `kv_conversion` does not differ, but 0.10.0 leaves it out,
  * and nodes are only compared if they digest the same tables.
  */
 const unequalTables: readonly string[] = ["kv_meta", "kv_keys", ...liveTables];

@@ -1,13 +1,11 @@
 /**
- * The stored form of a rate limit, which the store's command and the Worker's transactions share.
+ * The stored form of a rate limit.
  *
- * A call of a rate limit is counted by the store's command `limit`, or under earlier rules by a transaction of the
- * Worker. The keys of a window begin with `_raft/NAME/limit/WINDOW`. A fixed window has only that key: a counter, with
- * the end of the window as its metadata.
+ * The keys of a window begin with `_raft/NAME/limit/WINDOW`. A fixed window has only that key: a counter, with the end of
+ * the window as its metadata.
  *
- * A sliding window has two forms. The command keeps a list of `[cost, end]` in `/uses`. A Worker of 0.9.0 without
- * `RAFT_FORMAT` keeps a counter for each slice of the window, named after the slice's start, and their sum in `/total`.
- * Each of the two also reads the other's form, so counts stay correct during a deploy.
+ * A sliding window has two forms. The command `limit` keeps a list of `[cost, end]` in `/uses`. It also absorbs what Workers up
+ * to 0.9.0 have stored: a counter for each slice of the window, named after the slice's start, and their sum in `/total`.
  *
  * All of this is part of the rules of the replicated state. The keys' TTLs only clean up, because a lease ends too late
  * to measure a window.

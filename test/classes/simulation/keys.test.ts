@@ -5,13 +5,13 @@ import { ApiError } from "../../../src/group/base/errors.ts";
 import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts";
 import { replicate } from "../../../src/classes/replicate.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
-import { loadReplicated } from "../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
-const previous = await loadReplicated("524590e7");
+const previous = await loadReplicated(previousRelease);
 
 function bookOn(base: typeof Replicated) {
   return class extends base {
@@ -97,16 +97,14 @@ test.each(seeds({ share: 3, all: 12 }))(
   },
 );
 
-test("a leader of 0.9.0 refuses a call with a key, and keeps the keys of a later leader", async () => {
+test("a key outlasts a rollback to the previous release, and the next upgrade", async () => {
   const first = await place("one");
   await pass(3000);
   for (const id of nodes) change(id, { nodeClass: OldBook });
-  for (const key of ["one", "two"]) {
-    await expect(place(key)).rejects.toMatchObject({ code: "unavailable", ambiguous: false, retryable: true });
-  }
-  await place(null, "rye");
+  expect(await place("one")).toEqual(first);
+  const second = await place("two", "rye");
   for (const id of nodes) change(id, { nodeClass: Book });
-  expect([await place("one"), await orders()]).toEqual([first, ["rye", "tea"]]);
+  expect([await place("one"), await place("two", "rye"), await orders()]).toEqual([first, second, ["rye", "tea"]]);
 });
 
 test("a stub with a key makes one call, however often and concurrently, and any number of reads", async () => {

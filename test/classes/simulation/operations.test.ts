@@ -1,11 +1,11 @@
-/** Tests deploys from 0.9.0, the data of earlier releases, and the operations on a whole object, in virtual time. */
+/** Tests deploys from the previous release, the data of earlier releases, and the operations on a whole object, in virtual time. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
 import type { ExportSource } from "../../../src/group/backups/export-source.ts";
-import { loadReplicated } from "../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { Actor, Timeline } from "../../system/timeline.ts";
@@ -17,7 +17,7 @@ import { Watcher } from "./watcher.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
 
 const former = await loadReplicated("75fb1e0");
-const previous = await loadReplicated("524590e7");
+const previous = await loadReplicated(previousRelease);
 
 /** A class as 75fb1e0 takes it. */
 function ledgerOn(base: typeof Replicated, version = 1) {
@@ -66,9 +66,9 @@ afterEach(() => deployment.close());
  *
  * @param mayDiffer whether the test gives its nodes different definitions, which their comparison reports
  */
-function useRelease(mayDiffer = false, RAFT_FORMAT = "0.3"): void {
+function useRelease(mayDiffer = false): void {
   deployment.close();
-  deployment = new Application(1, new TraceHash(), { nodeClass: Ledger, mayDiffer, vars: { RAFT_FORMAT } });
+  deployment = new Application(1, new TraceHash(), { nodeClass: Ledger, mayDiffer });
   deployment.placement = null;
 }
 
@@ -91,12 +91,11 @@ const rowsOf = (object: string): readonly string[] => exactRows(deployment.objec
 
 /** A run that begins with one new node passes through all mixtures. The others differ in which nodes have created the object. */
 const firsts = isLong ? [0, 1, 2] : [1];
-const mixtures = ["0.3", "0.8"].flatMap((format) => firsts.map((at) => [format, at] as const));
 
-test.each(mixtures)(
-  "nodes of 0.9.0 at format %s and from %i new ones on lead, follow and send snapshots",
-  async (format, first) => {
-    useRelease(false, format);
+test.each(firsts)(
+  "nodes of the previous release and from %i new ones on lead, follow and send snapshots",
+  async (first) => {
+    useRelease();
     deployment.firstClass = ledgerOn(previous.Replicated);
     const last = { cents: 0 };
     const add = (step: number, using = replicas): Promise<number> =>

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { extent } from "../../support/extent.ts";
 import { findMutant, seedsAfterShift } from "../../support/mutant-runner.ts";
-import { withNextFormats } from "../../support/next-formats.ts";
 import { sampledMutants } from "./all-mutants.ts";
 import { mutantSeeds } from "./mutant-seeds.ts";
 import { run } from "./run.ts";
@@ -18,10 +17,6 @@ test.each(firstSeeds)("objects do what one thread would do, once, from seed %i o
     const { failure } = await run(seed);
     expect(failure && `seed ${seed}: ${failure.message}`).toBeNull();
   }
-});
-
-test("objects do the same while their results share rows", async () => {
-  expect((await withNextFormats(() => run(2))).failure?.message).toBeUndefined();
 });
 
 test("a seed leads to the same run each time", async () => {

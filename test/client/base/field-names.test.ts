@@ -49,7 +49,7 @@ test.each<[string, () => Promise<unknown>]>([
   expect(error.facts).toStrictEqual({});
 });
 
-test("a message without terms, as of 0.9.0, stays as it is, and a wrong key still has its code", async () => {
+test("a message without terms stays as it is, and a wrong key still has its code", async () => {
   const refusing = (message: string): Promise<unknown> => {
     const error = { code: "invalid_body", message, ambiguous: false };
     return connect({ fetch: async () => Response.json({ error }, { status: 400 }) }).put("a", "1");

@@ -191,19 +191,6 @@ test("a loop refuses `limit`, whereas a single page and a transaction take it", 
   await expect(collect(jobs.list({ limit: 7 }))).rejects.toThrow(/`maxEntries: 7`.*`pageSize: 7`/);
 });
 
-test("a reverse loop sends only cursors that a Worker of 0.9.0 accepts", async () => {
-  const urls: URL[] = [];
-  const raft = newClient(urls);
-  for (const key of ["a", "b", "c"]) await raft.put(key, "");
-  const { cursor } = await raft.list({ reverse: true, pageSize: 1 });
-  urls.length = 0;
-  expect(await collect(raft.list({ cursor, reverse: true, pageSize: 1 }))).toMatchObject([{ key: "b" }, { key: "a" }]);
-  expect(urls.map(({ searchParams }) => [searchParams.get("cursor"), searchParams.get("reverse")])).toEqual([
-    ["AWM", "true"],
-    ["AWI", "true"],
-  ]);
-});
-
 test("a numeric key has one stored form, whether it is given as a number, a bigint or text", async () => {
   const raft = newClient();
   const counts = raft.collection("n/", z.number(), { keyType: "number" });

@@ -1,4 +1,4 @@
-/** Tests replicated classes beside 0.9.0, and on the storage that 0.7.0 has left. */
+/** Tests replicated classes beside the previous release, and on the storage that 0.7.0 has left. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,13 +7,14 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { unpack } from "../../released/bundle.ts";
+import { previousRelease } from "../../released/nodes.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { steady } from "../../support/steady-timing.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-mixed-"));
 const paths = {
   "0.7.0": unpack("bcd86d5d-replicated", folder),
-  "0.9.0": unpack("524590e7-replicated", folder),
+  previous: unpack(`${previousRelease}-replicated`, folder),
   present: join(projectPath, "src/index.ts"),
 };
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -38,7 +39,7 @@ async function deploy(nodes: keyof typeof paths, caller: keyof typeof paths, cla
     };`,
   );
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const variables = { ...steady, RAFT_PROFILE: "laptop", RAFT_FORMAT: "0.8" };
+  const variables = { ...steady, RAFT_PROFILE: "laptop" };
   const miniflare = await startWorkers(
     [{ name: "mixed", entry, objects: { SUBJECT: "Subject" }, variables, compatibilityDate, compatibilityFlags }],
     statePath === undefined ? {} : { statePath },
@@ -65,8 +66,8 @@ const counter = `replicate(class extends DurableObject {
 })`;
 
 test.each([
-  ["0.9.0", "present"],
-  ["present", "0.9.0"],
+  ["previous", "present"],
+  ["present", "previous"],
 ] as const)("functions and bodies travel between nodes of %s and a caller of %s", async (nodes, caller) => {
   const { call } = await deploy(nodes, caller, counter);
   const results = [await call("tell", "callback"), await call("adder"), await call("read", "blob"), await call("page")];

@@ -98,20 +98,18 @@ async function watchFromTheStart(): Promise<string[]> {
 }
 
 test.each([
-  ["1-release", "05641c9", {}],
-  ["2-previous", previousRelease, {}],
-  ["3-upgrade", undefined, {}],
-  ["4-rollback", previousRelease, {}],
-  ["5-rollback", previousRelease, { RAFT_FORMAT: "0.8" }],
-  ["6-upgrade", undefined, { RAFT_FORMAT: "0.8" }],
-  ["7-rollback", previousRelease, { RAFT_FORMAT: "0.8" }],
-])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
+  ["1-release", "05641c9"],
+  ["2-previous", previousRelease],
+  ["3-upgrade", undefined],
+  ["4-rollback", previousRelease],
+  ["5-upgrade", undefined],
+])("the deploy %s has all that earlier ones wrote", async (name, commit) => {
   // A relative entry is bundled only once, however often it is deployed.
   const [statePath, entry] = [join(folder, "state"), relative(projectPath, writeApplication(commit, folder))];
   cluster = await startTestCluster({
     statePath,
     entry,
-    variables: { ...variables, ...format },
+    variables,
     objects: { LEDGERS: "Ledger" },
   });
   try {

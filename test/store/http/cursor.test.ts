@@ -15,7 +15,7 @@ test("a cursor encodes a key in characters that are safe in URLs", async () => {
   );
 });
 
-test("the cursor of a reverse list is refused without a direction, and by the decoder of 0.9.0", async () => {
+test("the cursor of a reverse list is refused without a direction", async () => {
   await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 2048 }), fc.boolean(), (after, reverse) => {
       const cursor = encodeListCursor(after, reverse) ?? "";
@@ -23,7 +23,8 @@ test("the cursor of a reverse list is refused without a direction, and by the de
       const refusal: unknown = expect.stringContaining("set reverse to true");
       expect(decode()).toEqual(reverse ? refusal : { after, reverse });
       for (const chosen of [true, false]) expect(decode(chosen)).toEqual({ after, reverse: chosen });
-      expect(decodeCursor(cursor)).toEqual(reverse ? undefined : after);
+      // The client of 0.10.0 marks it again.
+      if (reverse) expect(decodeListCursor(`${cursor}.r`, true, (rule) => rule as never)).toEqual({ after, reverse });
       expect(encodeURIComponent(cursor)).toBe(cursor);
     }),
   );

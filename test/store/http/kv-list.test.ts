@@ -127,17 +127,9 @@ describe("a list", () => {
     expect(await listedKeys(client, `reverse=false&cursor=${cursor}`)).toEqual(["b/1", "c"]);
   });
 
-  test("returns the cursor of 0.9.0, which continues in either direction", async () => {
+  test("needs a direction for a reverse cursor", async () => {
     const client = await filled("a", "b", "c");
-    for (const reverse of [true, false]) {
-      expect((await list(client, `reverse=${reverse}&limit=2`)).cursor).toBe("AWI");
-      expect(await listedKeys(client, `reverse=${reverse}&cursor=AWI`)).toEqual([reverse ? "a" : "c"]);
-    }
-  });
-
-  test("needs a direction for a reverse cursor of the client or the binding", async () => {
-    const client = await filled("a", "b", "c", "d");
-    const { items, cursor } = await list(client, "limit=1&reverse=true&cursor=AWQ.r");
+    const { items, cursor } = await list(client, "limit=1&reverse=true");
     expect(items.map(({ key }) => key)).toEqual(["c"]);
     expect(await listedKeys(client, `reverse=true&cursor=${cursor}`)).toEqual(["b", "a"]);
     expect(await (await client.send("GET", `/v1/kv?cursor=${cursor}`)).text()).toContain("set reverse to true");

@@ -68,7 +68,7 @@ function firstRulesIn(table: Table, outer = 0): number[] {
 // The compiler accepts any capability in a row. Released nodes have its rules, but can't decode a field that was added later.
 test("a new field needs new rules: released rules allow no more fields than when they were released", () => {
   const all = [commandFields, compareFields, ...Object.values(fieldsByKind)].flatMap((table) => firstRulesIn(table));
-  const released = [56, 0, 0, 0, 10, 1, 16, 0, 8, 1];
+  const released = [56, 0, 0, 0, 10, 1, 16, 0, 8, 1, 0];
   expect(released.map((_, rules) => all.filter((first) => first === rules).length)).toEqual(released);
 });
 

@@ -46,9 +46,9 @@ test("the entrypoint Raft bypasses Workers Cache, unless the Worker has its own 
   expect(await raftOf({ cache, exports: { Raft: { type: "worker", cache } } })).toEqual({ type: "worker", cache });
 });
 
-test("the option format and the variable RAFT_FORMAT are accepted, and have no effect", async () => {
-  expect(await withStore(shop, { format: "0.3" })(production)).toEqual(await withStore(shop)(production));
-  expect(settingFindings({ RAFT_FORMAT: "0.8" } as object)).toEqual([]);
+test("the option format is refused, and the variable RAFT_FORMAT is reported", async () => {
+  await expect(withStore(shop, { format: "0.8" } as object)(production)).rejects.toThrow("format is unknown");
+  expect(JSON.stringify(settingFindings({ RAFT_FORMAT: "0.8" } as object))).toContain("RAFT_FORMAT is unknown");
 });
 
 test("a store on the Free plan sets no limits, and bounds its size", async () => {

@@ -90,11 +90,6 @@ function classOf({ first = tables, history = [], hasMigrator = false, base = Rep
 type Book = InstanceType<ReturnType<typeof classOf>>;
 
 class Books extends Rooms {
-  constructor(nodeClass: unknown, options: ConstructorParameters<typeof Rooms>[1] = {}) {
-    // Only the nodes of 0.9.0 read it.
-    super(nodeClass, { ...options, vars: { RAFT_FORMAT: "0.8", ...options.vars } });
-  }
-
   release(nodeClass: unknown): void {
     Object.assign(this, { nodeClass });
     for (const object of this.objects.values()) Object.assign(object, { nodeClass });
@@ -384,26 +379,6 @@ test.each(seedsUpTo(8))("the effects of a backup are listed, and then sent once 
     expect(await world.restore("name=a")).toMatchObject({ status: 200 });
   });
 });
-
-test("0.9.0 restores an export with pending effects without them, as it does its own", () =>
-  play(new Books(classOf({}), { vars: { MAIL: { send: () => Promise.reject(new Error("down")) } } }), async (world) => {
-    await world.fill("a", false);
-    await world.book("a", (book) => book.mail("x"));
-    await world.book("a", (book) => book.mailed());
-    const stream = await world.book(
-      "a",
-      async (book) => new Uint8Array(await new Response(await book.$admin.exportStream()).arrayBuffer()),
-    );
-    const whole = await world.book("a", (book) => book.$admin.export());
-    world.release(classOf({ base: previous.Replicated }));
-    for (const [name, exported] of Object.entries({ stream, whole })) {
-      const env = Reflect.get(world, "env") as { ROOM: never };
-      await world.rooms(() => previous.replicas(env.ROOM, env).get(name).$admin.restore(exported));
-      await world.sleep(2000);
-      expect(world.contentOf(name)).toEqual(world.contentOf("a"));
-      expect(world.object(`${name}/n1`).sql.exec("SELECT 1 FROM replicated_effects").toArray()).toEqual([]);
-    }
-  }));
 
 test("a deleted object of a wrapped class stays deleted if it can't take an export", async () => {
   const exported = await play(new Books(classOf({})), (world) => world.book("a", (book) => book.$admin.export()));

@@ -1,7 +1,7 @@
 /** Tests groups that rest, and regions that fail, on the map and in virtual time. */
 
 import { describe, expect, test } from "vitest";
-import { loadRelease } from "../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { extent } from "../../support/extent.ts";
 import { PlatformError } from "../../system/exchange.ts";
 import type { Delivery, Passage } from "../../system/network.ts";
@@ -214,8 +214,8 @@ describe("a leader that has left memory", () => {
     expect(status).toBe(410);
   });
 
-  test("is replaced for the Worker of 0.9.0 if it has failed", async () => {
-    const { default: app } = await loadRelease("524590e7");
+  test("is replaced for the Worker of the previous release if it has failed", async () => {
+    const { default: app } = await loadRelease(previousRelease);
     const status = await play(async (world) => {
       await world.sleep(restMs);
       world.network.faults.set("weur", "down");

@@ -2,11 +2,12 @@
 
 import { expect, test } from "vitest";
 import { seeds } from "../../support/extent.ts";
+import { previousRelease } from "../../released/nodes.ts";
 import { playStories } from "./ledger.ts";
 import { type Caller, inScene, journal, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 
 const present = nodeClassOf(journal);
-const former = nodeClassOf(journal, await releasedBase("524590e7"));
+const former = nodeClassOf(journal, await releasedBase(previousRelease));
 
 const send = (caller: Caller, text: string) => caller.propose(text);
 
@@ -17,7 +18,7 @@ test("no plain command is lost or applied twice under drawn faults, and most cal
   expect(failed / calls).toBeLessThan(0.25);
 });
 
-test("no plain command is lost or applied twice in deploys between today and 0.9.0", async () => {
+test("no plain command is lost or applied twice in deploys between today and the previous release", async () => {
   const { calls, failed } = await playStories({ classes: [former, present], send });
   expect(failed).toBeLessThan(calls);
 });

@@ -1,12 +1,11 @@
 /** Tests the deadlines and the costs of the sockets that the leader of a wrapped class holds. */
 
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { replicas, replicate } from "../../../src/index.ts";
 import type { KeyValueNode } from "../../../src/store/node.ts";
-import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { extent, isLong } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
-import { type ClientSocket, ObjectSocket } from "../../system/socket.ts";
+import { type ClientSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";
 import { idleMonth } from "./idle-sockets.ts";
 import { callers, type Place } from "../map.ts";
@@ -227,32 +226,3 @@ test("a leader with sockets sits out 25 slow seconds, and yields if the trouble 
     expect(leaderOf(world)).not.toBe(leader);
     expect(client.seen).toEqual([1012]);
   }));
-
-const previous = await loadReplicated(previousRelease);
-
-test("during a deploy from 0.9.0 without RAFT_FORMAT, its clients can join, and a relayed socket closes under a new leader", () =>
-  inRoom(
-    async (world) => {
-      vi.stubGlobal("WebSocket", ObjectSocket);
-      onTestFinished(() => void vi.unstubAllGlobals());
-      const upgrade = async (name: string): Promise<void> => {
-        await world.sleep(45_000);
-        Object.assign(world.object(name), { nodeClass: WrappedRoom }).crash();
-      };
-      const enterAt = (place: Place) => enter(world, workerAt(world, place, previous.replicas));
-      const echo = async (client: Awaited<ReturnType<typeof enter>>): Promise<unknown[]> => {
-        client.send("echo");
-        await world.sleep(5000);
-        return client.seen.splice(0);
-      };
-      await workerAt(world, "eu")((room) => room.store("first"));
-      const relayed = await enterAt("us");
-      await upgrade("room/n3");
-      expect(await echo(await enterAt("as"))).toEqual(["echo"]);
-      expect(await echo(relayed)).toEqual(["echo"]);
-      await upgrade("room/n1");
-      expect(await echo(relayed)).toEqual([1012]);
-      expect(await echo(await enterAt("us"))).toEqual(["echo"]);
-    },
-    { nodeClass: previous.replicate(Room) as never },
-  ));

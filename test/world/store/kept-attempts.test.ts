@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { nameOfWrite } from "../../../src/store/service/idempotency.ts";
-import { loadRelease } from "../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { inWorld, type World } from "../world.ts";
 
-const former = await loadRelease("524590e7");
+const former = await loadRelease(previousRelease);
 const write = await nameOfWrite({ key: "once", session: "" });
 
 /** Returns what the leader does with two attempts that were sent before a write: one of that write, and one of another. */
@@ -36,7 +36,7 @@ test("only the late attempt is refused", async () => {
   expect(await admitAfter((_, writeAndRest) => writeAndRest())).toEqual(["respond", "propose"]);
 });
 
-test("only the late attempt is refused if 0.9.0 has taken the write", async () => {
+test("only the late attempt is refused if the previous release has taken the write", async () => {
   const kinds = await admitAfter(async (world, writeAndRest) => {
     const leader = world.object("default/n1");
     const { nodeClass } = leader;

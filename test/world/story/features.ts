@@ -7,7 +7,6 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import type { RaftClient } from "../../../src/client/index.ts";
-import { presentCode } from "./site.ts";
 import type { Stage } from "./tenant.ts";
 
 /** A tenant, whose group, deployment and release change in the course of the story. */
@@ -101,8 +100,7 @@ export const features: Readonly<Record<string, Feature>> = {
     const name = `${at}uploads`;
     await user.raft.limit(name, limit);
     const taken = await user.raft.limit(name, limit);
-    // The client of 0.9.0 takes the options in second place.
-    await user.raft.refundLimit(name, user.stage.site.code.clients === presentCode ? taken : (limit as never), limit);
+    await user.raft.refundLimit(name, taken, limit);
     return () => user.raft.limit(name, { ...limit, cost: 0 });
   },
 

@@ -13,8 +13,6 @@ import type { Transcript } from "./transcript.ts";
 
 /** The manual asks for a time some seconds away from a change, because clocks can lag. */
 const marginMs = 1500;
-/** The `RAFT_FORMAT` that the page on upgrading asks for. */
-const format = "0.8";
 /** The features whose users hold revisions. */
 const numbered = ["fence", "etag", "cache"];
 
@@ -209,7 +207,7 @@ export async function tellStory(
     name: "first",
     code,
     isClosed: false,
-    ...(isTwin ? { layout: { regions: ["weur"] } } : { format }),
+    ...(isTwin && { layout: { regions: ["weur"] } }),
   });
   const story = new Story(first, seed, folder, isTwin);
   const later = story.random.shuffle(Object.entries(operations));
@@ -230,7 +228,7 @@ export async function tellStory(
     await play(first, () => begin().then(finish));
   } else {
     await play(first, begin);
-    story.enter(new Site({ ...shared, format, name: "second", code: presentCode, isClosed: true }));
+    story.enter(new Site({ ...shared, name: "second", code: presentCode, isClosed: true }));
     await play(story.site, finish);
   }
   return { usage: shared.usage, transcript: story.transcript };

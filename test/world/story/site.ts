@@ -43,11 +43,14 @@ export const presentCode: Code = {
 };
 
 /** @param name gives a Worker with memory of its own */
-export async function loadFormerCode(name: string): Promise<Code> {
+export async function loadFormerCode(
+  name: string,
+  commit: "524590e7" | typeof previousRelease = previousRelease,
+): Promise<Code> {
   const [worker, client, library] = await Promise.all([
-    loadRelease(previousRelease, name),
-    loadClient(previousRelease),
-    loadReplicated(previousRelease),
+    loadRelease(commit, name),
+    loadClient(commit),
+    loadReplicated(commit),
   ]);
   return {
     connect: client.connect,
@@ -80,7 +83,7 @@ interface SiteSettings {
   readonly usage: Usage;
   readonly isClosed: boolean;
   readonly layout?: Layout;
-  /** The `RAFT_FORMAT` for the previous release. */
+  /** The `RAFT_FORMAT` for the code of 0.9.0. */
   readonly format?: string;
 }
 

@@ -94,7 +94,7 @@ export class Tenant {
       (_: unknown, method: string) =>
       (...given: unknown[]): unknown => {
         const result = (Reflect.get(this.raft, method) as (...all: unknown[]) => unknown)(...given);
-        // In 0.9.0, the result of `limit` has no revision.
+        // A restore changes the revisions.
         const record = (outcome: unknown): void =>
           see(
             method,

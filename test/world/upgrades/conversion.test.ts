@@ -1,4 +1,4 @@
-/** Tests the conversion of deleted keys in groups that the previous release has filled in an earlier format. */
+/** Tests the conversion of deleted keys in groups that 0.9.0 has filled in an earlier format. */
 
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../src/client/index.ts";
@@ -7,7 +7,7 @@ import { extent } from "../../support/extent.ts";
 import { atSite } from "../moves/scene.ts";
 import { loadFormerCode, presentCode, type Site } from "../story/site.ts";
 
-const code = { ...presentCode, nodeClass: (await loadFormerCode("conversion")).nodeClass };
+const code = { ...presentCode, nodeClass: (await loadFormerCode("conversion", "524590e7")).nodeClass };
 const keyOf = (at: number): string => `${(at * 7919) % 100_003}`.padStart(100, "k");
 const nodeOf = (site: Site, id: string) => site.object(`default/${id}`);
 const valueAt = (site: Site, id: string, query: string): unknown =>

@@ -1,9 +1,4 @@
-/**
- * Tests counts, limits and permits in a deploy and its rollback, in which each request meets a Worker of either release.
- *
- * Without `RAFT_FORMAT`, nodes of the previous release refuse some commands of a new Worker. That may cause errors, but
- * never a wrong count.
- */
+/** Tests counts, limits and permits in a deploy and its rollback, in which each request meets a Worker of either release. */
 
 import { describe, expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
@@ -22,13 +17,12 @@ let runs = 0;
 
 /** Makes the calls while the nodes get today's code one by one, and go back. Returns the results of those that succeed. */
 async function duringDeploy<Result>(
-  format: string | undefined,
   seed: number,
   call: (raft: RaftClient, at: number, world: World) => Promise<Result>,
   check: (results: readonly Result[], raft: RaftClient) => Promise<void> | void,
 ): Promise<void> {
   const released = await loadRelease(previousRelease, `mixed${(runs += 1)}`);
-  await inProject({ seed, nodeClass: released.KeyValueNode, vars: { RAFT_FORMAT: format } }, async (world) => {
+  await inProject({ seed, nodeClass: released.KeyValueNode }, async (world) => {
     const { random } = world;
     const workers = [released.default, createApp()].map((app) => {
       const name = world.nameIsolate("@weur");
@@ -54,61 +48,55 @@ async function duringDeploy<Result>(
   });
 }
 
-const seeds = Array.from({ length: extent({ share: 1, all: 10 }) }, (_, at) => at + 1);
+const seeds = Array.from({ length: extent({ share: 2, all: 20 }) }, (_, at) => at + 1);
 
-describe.each(["0.8", undefined].flatMap((format) => seeds.map((seed) => [format, seed] as const)))(
-  "with RAFT_FORMAT %s and seed %i",
-  (format, seed) => {
-    test("each increment of a token takes effect once", () =>
-      duringDeploy(
-        format,
-        seed,
-        (raft) => raft.increment("n"),
-        async (results, raft) => {
-          expect(new Set(results.map(({ value }) => value)).size).toBe(calls);
-          expect(await raft.getText("n")).toBe(`${calls}`);
-        },
-      ));
+describe.each(seeds)("with seed %i", (seed) => {
+  test("each increment of a token takes effect once", () =>
+    duringDeploy(
+      seed,
+      (raft) => raft.increment("n"),
+      async (results, raft) => {
+        expect(new Set(results.map(({ value }) => value)).size).toBe(calls);
+        expect(await raft.getText("n")).toBe(`${calls}`);
+      },
+    ));
 
-    test.each([
-      ["fixed", false],
-      ["sliding", true],
-    ])("a %s limit admits exactly its maximum", (_, sliding) =>
-      duringDeploy(
-        format,
-        seed,
-        (raft) => raft.limit("ada", { max: 70, windowMs: hour, sliding }),
-        (results) => expect(results.filter(({ allowed }) => allowed)).toHaveLength(70),
-      ),
+  test.each([
+    ["fixed", false],
+    ["sliding", true],
+  ])("a %s limit admits exactly its maximum", (_, sliding) =>
+    duringDeploy(
+      seed,
+      (raft) => raft.limit("ada", { max: 70, windowMs: hour, sliding }),
+      (results) => expect(results.filter(({ allowed }) => allowed)).toHaveLength(70),
+    ),
+  );
+
+  test("no more callers than slots hold a permit, and none is left in the queue", () => {
+    let holders = 0;
+    const hold = async (world: World): Promise<number> => {
+      const seen = (holders += 1);
+      await world.sleep(400);
+      holders -= 1;
+      return seen;
+    };
+    return duringDeploy(
+      seed,
+      (raft, _, world) =>
+        raft
+          .withPermit("gpu", { slots: 2, waitMs: 0 }, () => hold(world))
+          .catch((error: unknown) => (error as RaftError).code),
+      async (results, raft) => {
+        expect(new Set(results)).toEqual(new Set([1, 2, "lock_held"]));
+        expect((await raft.list({ prefix: "_raft/gpu/" })).entries).toEqual([]);
+      },
     );
+  });
+});
 
-    test("no more callers than slots hold a permit, and none is left in the queue", () => {
-      let holders = 0;
-      const hold = async (world: World): Promise<number> => {
-        const seen = (holders += 1);
-        await world.sleep(400);
-        holders -= 1;
-        return seen;
-      };
-      return duringDeploy(
-        format,
-        seed,
-        (raft, _, world) =>
-          raft
-            .withPermit("gpu", { slots: 2, waitMs: 0 }, () => hold(world))
-            .catch((error: unknown) => (error as RaftError).code),
-        async (results, raft) => {
-          expect(new Set(results)).toEqual(new Set([1, 2, "lock_held"]));
-          expect((await raft.list({ prefix: "_raft/gpu/" })).entries).toEqual([]);
-        },
-      );
-    });
-  },
-);
-
-test("a call of a limit that a Worker of the previous release has counted by a transaction is not counted again", async () => {
-  const released = await loadRelease(previousRelease, "retry");
-  await inProject({}, async (world) => {
+test("a call of a limit that 0.9.0 has counted by a transaction is not counted again", async () => {
+  const released = await loadRelease("524590e7", "retry");
+  await inProject({ nodeClass: released.KeyValueNode }, async (world) => {
     const name = world.nameIsolate("@weur");
     const former = fetchFrom(
       world,
@@ -117,6 +105,8 @@ test("a call of a limit that a Worker of the previous release has counted by a t
     );
     const options = { max: 3, windowMs: hour, idempotencyKey: "order-1" };
     await connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
+    for (const id of ["n1", "n2", "n3"])
+      Object.assign(world.object(`default/${id}`), { nodeClass: KeyValueNode }).crash();
     const retry = await world.ask("weur", "POST", "limits/ada?max=3&window=1h", {
       headers: { "idempotency-key": options.idempotencyKey },
     });

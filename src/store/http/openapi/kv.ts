@@ -220,7 +220,9 @@ export function kvDescription(): ResourceDescription {
           start: textThat("Only keys from this one on."),
           end: textThat("Only keys before this one."),
           limit: described(pageLimit, "The maximum number of items on a page. Default: 100."),
-          cursor: textThat("The `cursor` of the previous page. Pass the same `reverse` again, or the list turns back."),
+          cursor: textThat(
+            "The `cursor` of the previous page. That of a reverse list needs `reverse` again: `true` to continue, or `false` to turn back.",
+          ),
           revision: described(
             positive,
             "The revision of the store to read. Use the first page's for a consistent list.",

@@ -163,8 +163,8 @@ export const keyHeader = {
       "result even after its `expires_at`: only the token's rights and rate are checked again. Reusing the key " +
       "for another request gets 409, where the IETF draft has 422. If the first request changed nothing, a retry " +
       "is a new attempt. Keys in sequence, such as `job-1` and `job-2`, share a row and so cost less. With a " +
-      "created token or a JWT, that needs 24 lowercase hex digits, `.run-` and the number. Use this form only " +
-      "after a response with `X-Raft-Key-Runs: true`, because a rollback could otherwise apply a retry twice.",
+      "created token or a JWT, that needs 24 lowercase hex digits, `.run-` and the number. The lines of its batch " +
+      "share rows if the key has `.lines-` instead.",
   ),
   "X-Raft-Retry-Ms": textThat(
     "In a retry: milliseconds since the first attempt. A group created after that attempt refuses the retry.",

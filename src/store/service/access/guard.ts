@@ -14,7 +14,7 @@
 import { encodeHex } from "../../../support/bytes/hex.ts";
 import { equalBytes } from "../../../support/bytes/compare.ts";
 import { sha256 } from "../../../support/bytes/digest.ts";
-import { runKey } from "../../../client/transport/numbered-keys.ts";
+import { lineKey, runKey } from "../../../client/transport/numbered-keys.ts";
 import { decodeCommand, encodeCommand } from "../../model/command-codec.ts";
 import {
   type Command,
@@ -398,12 +398,6 @@ async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, look
   const isOfCaller = (await hasKeys(lookup, id, ranges)) || !(await hasKeys(lookup, id, keysOutside(ranges)));
   if (!isOfCaller) throw forbidden(access, beyond.lease);
 }
-
-/**
- * The key of a line whose number stays outside the hash, so that the line can join a run. 0.9.0 hashes the whole key,
- * so clients may give a batch a key of this form only from the release after 0.10.0 on.
- */
-const lineKey = /^([\da-f]{24}\.lines-\d+)(\/\d+)$/;
 
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {

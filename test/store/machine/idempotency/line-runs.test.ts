@@ -47,8 +47,12 @@ test.each([
   expect(store.rows("kv_remembered")).toBe(rows);
 });
 
-test("a node writes the rules that 0.9.0 applies, and knows those of shared rows", () => {
-  expect(new TestStore().machine).toMatchObject({ rules: 9, minRules: 9, knownRules: lineRunRules });
+test("a node writes the rules of shared rows", () => {
+  expect(new TestStore().machine).toMatchObject({
+    rules: lineRunRules,
+    minRules: lineRunRules,
+    knownRules: lineRunRules,
+  });
 });
 
 test("a line in a run has its own request, and a command that is not a line finds it", () => {
