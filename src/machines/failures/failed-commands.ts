@@ -18,6 +18,7 @@ import { type EntryId, isAmong } from "../../node/base/skips.ts";
 import type { Failure, Note } from "../../node/divergence/note.ts";
 import type { Driver } from "../../node/turn/driver.ts";
 import type { ApplySteps, Failures, Thrown } from "../../node/turn/failures.ts";
+import { refuseLaterEnvelope } from "../exactly-once/envelope.ts";
 import { Undoing, type UndoingHost, type UndoingMemory } from "./undoing.ts";
 
 /** Its loss only prevents a verdict. */
@@ -107,6 +108,8 @@ export class FailedCommands implements Failures {
   }
 
   attempt<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): Thrown | null {
+    // The command has not failed, so neither a verdict nor an operator may skip it.
+    for (const { data } of entries) refuseLaterEnvelope(data);
     return this.undoing.attempt(entries, steps);
   }
 
@@ -238,8 +241,6 @@ export class FailedCommands implements Failures {
     for (const id of others) {
       const heard = this.notes.get(id);
       if (heard === undefined || heard.atMs < nowMs - timing.electionMinMs / 2) this.silent.set(id, true);
-      // A node of 0.9.0 reports nothing. If it had thrown, it would not respond.
-      else if (heard.note.stateIndex === undefined && heard.atMs > own.sinceMs) this.giveUp(own);
     }
     if (this.isUnanswered(own.entry, reports)) {
       raft.proposeNoop(nowMs, new ByteWriter(16).u53(own.entry.index).u53(own.entry.term).finish());

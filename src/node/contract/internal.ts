@@ -10,6 +10,9 @@ interface EnvelopeHooks {
   /** Whether `apply` takes a command in the envelope of `raftGroup`. */
   readonly readsEnvelopes?: true;
 
+  /** Whether a command has the format of a later release. The leader refuses it, because it would stop every node. */
+  isLater?(command: Uint8Array): boolean;
+
   /** Returns the secret random bytes that came with a command of `raftGroup`. With this hook, `apply` gets one command at a time. */
   seedOf?(command: Uint8Array): Uint8Array | undefined;
 

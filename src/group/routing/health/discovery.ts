@@ -100,7 +100,9 @@ export function askForLeader(
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
       const isGone = deletions * 2 > members.length;
       const lacksVoter = voters.some(isOutdated) && voters.some(({ id }) => unheard.has(id) && !doubted.has(id));
-      const isOver = (isKnownToNone && !isAwaited && !lacksVoter) || isGone || unheard.size === 0;
+      // A node that has stopped at a later format can't vote, so its response completes no majority.
+      const mayBeRolledBack = 2 * (rolledBack + voters.filter(({ id }) => unheard.has(id)).length) > voters.length;
+      const isOver = (isKnownToNone && !isAwaited && !lacksVoter && !mayBeRolledBack) || isGone || unheard.size === 0;
       const haveAllFailed = failed.length === asked.size && !isCutShort && !failed.some(isOfSender);
       // Another request may have found the group meanwhile.
       if ((haveAllFailed && present === members) || isGone) view.forgetMembers();
