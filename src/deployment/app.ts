@@ -12,7 +12,7 @@ import { baseApp, guardRoutes, respondTo } from "../store/http/base-app.ts";
 import { storeRoutes } from "../store/http/routes/store.ts";
 import { deploymentRoutes } from "./admin-routes/overview.ts";
 import { reportRoutes } from "./admin-routes/report.ts";
-import { addResources, groupBases } from "../store/http/routes/resource.ts";
+import { addResources, groupBases, type Resource } from "../store/http/routes/resource.ts";
 import { rootRoutes } from "./admin-routes/root.ts";
 import { ClusterClient } from "../group/client/cluster-client.ts";
 import { ApiError } from "../group/base/errors.ts";
@@ -64,6 +64,20 @@ export function createApp(): Hono<ApiEnvironment> {
   });
   const { tokens } = authorizer;
   forgetChangedTokens(app, tokens);
+  const { ofDeployment, ofGroup } = guardedResources(tokens, registrar);
+  addResources(app, [""], cluster, ofDeployment);
+  addResources(app, groupBases, cluster, ofGroup);
+  app.notFound((c) => {
+    return respondTo(new ApiError("not_found", noSuchPath), c, cluster);
+  });
+  return app;
+}
+
+/** The resources that need a token. */
+export function guardedResources(
+  tokens: Authorizer["tokens"],
+  registrar: GroupRegistrar,
+): Record<"ofDeployment" | "ofGroup", readonly Resource[]> {
   const ofDeployment = [
     groupRoutes(tokens),
     tokenRoutes,
@@ -73,15 +87,10 @@ export function createApp(): Hono<ApiEnvironment> {
     reportRoutes,
     objectRoutes,
   ];
-  addResources(app, [""], cluster, ofDeployment.flat());
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofCheck = [diagnosisRoutes, scratchRoutes];
   const ofGroup = [storeRoutes, usageRoutes, tableRoutes, ...ofAdministration, ...ofCheck];
-  addResources(app, groupBases, cluster, ofGroup.flat());
-  app.notFound((c) => {
-    return respondTo(new ApiError("not_found", noSuchPath), c, cluster);
-  });
-  return app;
+  return { ofDeployment: ofDeployment.flat(), ofGroup: ofGroup.flat() };
 }
 
 /**

@@ -19,13 +19,13 @@ import { type AnyGroupRequest, anyGroupResource } from "../lookup/any-group.ts";
  */
 export const memberRoutes = [
   anyGroupResource("/cluster/members", {
-    GET: listMembers,
-    POST: (call) => change(call, () => readChanges(call.request)),
+    GET: { query: ["consistency"], handle: listMembers },
+    POST: { query: ["force"], hasBody: true, handle: (call) => change(call, () => readChanges(call.request)) },
   }),
-  anyGroupResource("/cluster/members/:id", { DELETE: changeOne("remove") }),
-  anyGroupResource("/cluster/members/:id/promote", { POST: changeOne("promote") }),
-  anyGroupResource("/cluster/members/:id/demote", { POST: changeOne("demote") }),
-  anyGroupResource("/cluster/transfer", { POST: transfer }),
+  anyGroupResource("/cluster/members/:id", { DELETE: { query: ["force"], handle: changeOne("remove") } }),
+  anyGroupResource("/cluster/members/:id/promote", { POST: { query: ["force"], handle: changeOne("promote") } }),
+  anyGroupResource("/cluster/members/:id/demote", { POST: { query: ["force"], handle: changeOne("demote") } }),
+  anyGroupResource("/cluster/transfer", { POST: { hasBody: true, handle: transfer } }),
 ];
 
 function changeOne(action: "remove" | "promote" | "demote"): (call: AnyGroupRequest) => Promise<Response> {

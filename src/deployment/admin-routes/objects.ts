@@ -47,11 +47,13 @@ import { dumpResponse } from "./tables.ts";
 
 export const objectRoutes = [
   plainResource("/v1/objects", { GET: showClasses }),
-  plainResource("/v1/objects/:class", { GET: list }),
-  plainResource("/v1/objects/:class/object", { GET: show }),
-  streamResource("/v1/objects/:class/dump", dump),
-  plainResource("/v1/objects/:class/backups", { POST: backUp }),
-  plainResource("/v1/objects/:class/restore", { POST: restore }),
+  plainResource("/v1/objects/:class", { GET: { query: ["prefix", "after", "limit"], handle: list } }),
+  plainResource("/v1/objects/:class/object", { GET: { query: ["name", "group"], handle: show } }),
+  streamResource("/v1/objects/:class/dump", { query: ["name", "group", "backup", "time"], handle: dump }),
+  plainResource("/v1/objects/:class/backups", { POST: { query: ["name", "group"], handle: backUp } }),
+  plainResource("/v1/objects/:class/restore", {
+    POST: { query: ["name", "group", "backup", "time", "effects"], handle: restore },
+  }),
 ];
 
 const maxPageObjects = 1000;

@@ -29,8 +29,8 @@ import { maxSurveyBytes } from "../../support/memory/memory.ts";
 import { resource } from "../../store/http/routes/resource.ts";
 
 export const deploymentRoutes = [
-  resource("/v1/deployment/health", { GET: describeHealth }),
-  resource("/v1/deployment/groups", { GET: listGroups }),
+  resource("/v1/deployment/health", { GET: { query: ["fresh"], handle: describeHealth } }),
+  resource("/v1/deployment/groups", { GET: { query: ["after", "limit", "failing"], handle: listGroups } }),
   resource("/v1/deployment/metrics", { GET: scrapeAll }),
 ];
 

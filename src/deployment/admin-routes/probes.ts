@@ -25,7 +25,7 @@ import { systemTarget } from "../../store/service/store-target.ts";
 import { internalPath } from "../../node/protocol/calls.ts";
 import { anyGroupRequest, anyGroupResource, type NamedGroup } from "../lookup/any-group.ts";
 
-export const livenessRoutes = [plainResource("/healthz", { GET: liveness })];
+export const livenessRoutes = [plainResource("/healthz", { GET: { query: null, handle: liveness } })];
 
 export const probeRoutes = [
   plainResource("/readyz", { GET: readiness }),

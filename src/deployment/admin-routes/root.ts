@@ -26,9 +26,9 @@ function signpostsBelow(base: string): object {
 }
 
 export const rootRoutes = [
-  plainResource("/", { GET: ({ c }) => constant(c.req.raw, signpostsBelow) }),
+  plainResource("/", { GET: { query: null, handle: ({ c }) => constant(c.req.raw, signpostsBelow) } }),
   plainResource("/openapi.json", {
-    GET: ({ c }) => constant(c.req.raw, describeApi, { "cache-control": "no-cache" }),
+    GET: { query: null, handle: ({ c }) => constant(c.req.raw, describeApi, { "cache-control": "no-cache" }) },
   }),
 ];
 

@@ -25,9 +25,14 @@ const unstarted =
     await handle(await anyGroupRequest(call, addressBoundGroup));
 
 export const tableRoutes = [
-  plainResource("/tables", { GET: unstarted(showTables) }),
-  plainResource("/rows", { GET: unstarted(showRows) }),
-  streamResource("/dump", unstarted(dump)),
+  plainResource("/tables", { GET: { query: ["node"], handle: unstarted(showTables) } }),
+  plainResource("/rows", {
+    GET: {
+      query: ["table", "column", "operator", "value", "after", "limit", "value_bytes", "node"],
+      handle: unstarted(showRows),
+    },
+  }),
+  streamResource("/dump", { query: ["node"], handle: unstarted(dump) }),
 ];
 
 const maxPageRows = 1000;

@@ -17,7 +17,7 @@ import {
   timeoutMsOf,
 } from "../../store/http/group-request.ts";
 import { Parameters } from "../../store/http/parameters.ts";
-import { type Handlers, plainResource, type Resource } from "../../store/http/routes/resource.ts";
+import { type Handlers, type Resource, resourceWith } from "../../store/http/routes/resource.ts";
 import { type Access, requireWholeDeployment } from "../../store/service/access/access.ts";
 import { permitWhole } from "../../store/service/access/guard.ts";
 import { groupTarget, type Target } from "../../group/base/target.ts";
@@ -44,10 +44,7 @@ export interface AnyGroupRequest extends NamedGroup, Pick<GroupRequest, "c" | "r
 
 /** Declares a path below `/v1/groups/{group}` that serves every kind of group. */
 export function anyGroupResource(path: string, handlers: Handlers<AnyGroupRequest>): Resource {
-  const checked = Object.entries(handlers).map(([method, handle]) => {
-    return [method, async (call: RouteCall) => await handle(await anyGroupRequest(call))] as const;
-  });
-  return plainResource(path, Object.fromEntries(checked));
+  return resourceWith((handle) => async (call) => await handle(await anyGroupRequest(call)), path, handlers);
 }
 
 export async function anyGroupRequest(call: RouteCall, find = findBoundGroup): Promise<AnyGroupRequest> {

@@ -1,7 +1,13 @@
 /** The OpenAPI document against the API that it describes: its addresses, their parameters, and its own references. */
 
 import { beforeAll, describe, expect, test } from "vitest";
-import { createApp } from "../../../src/deployment/app.ts";
+import { livenessRoutes } from "../../../src/deployment/admin-routes/probes.ts";
+import { createApp, guardedResources } from "../../../src/deployment/app.ts";
+import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
+import { Authorizer } from "../../../src/store/http/auth/auth.ts";
+import { incrementParameters } from "../../../src/store/http/routes/kv.ts";
+import { parametersOf } from "../../../src/store/http/routes/resource.ts";
+import { GroupRegistrar } from "../../../src/store/service/system/groups/registrar.ts";
 import * as accepted from "../../../src/store/http/accepted.ts";
 import { describeOperations } from "../../../src/deployment/openapi/document.ts";
 import { queryOf, type Schema } from "../../../src/store/http/openapi/schema.ts";
@@ -85,11 +91,16 @@ describe("the names that the API accepts", () => {
       const inputs = { known: Object.keys(queryOf(one)), hasBody: one.body !== undefined };
       return [nameOf(one).replaceAll(/\{\w+\}/g, "*"), inputs];
     });
-    const listed = Object.keys(accepted.inputsOfRoutes).map((route) => {
-      const [method = "", path = ""] = route.split(" ");
-      return [route, accepted.inputsOf(method, path)];
-    });
-    expect(Object.fromEntries(listed)).toEqual(Object.fromEntries(expected));
+    const cluster = new ClusterClient();
+    const { ofDeployment, ofGroup } = guardedResources(new Authorizer(cluster).tokens, new GroupRegistrar(cluster));
+    const declared = [...livenessRoutes, ...ofDeployment, ...ofGroup].flatMap((resource) =>
+      Object.entries(resource.routes).map(([method, route]) => [
+        `${method} ${resource.path.replaceAll(/:\w+/g, "*")}`,
+        { known: parametersOf(route), hasBody: route.hasBody ?? false },
+      ]),
+    );
+    declared.push(["POST /kv/*/increment", { known: incrementParameters, hasBody: false }]);
+    expect(Object.fromEntries(declared)).toEqual(Object.fromEntries(expected));
   });
 
   const schemas = Object.assign({}, ...resources.map((resource) => resource.schemas)) as Record<string, Schema>;

@@ -23,9 +23,29 @@ import { backUp, backupTimeoutMs } from "../archive/schedule.ts";
 /** @param registrar lists the groups that a restore creates */
 export function archiveRoutes(registrar: GroupRegistrar): readonly Resource[] {
   return [
-    resource("/backups", { GET: listBackups, POST: makeBackup }),
+    resource("/backups", { GET: { query: ["former"], handle: listBackups }, POST: makeBackup }),
     resource("/accept-empty", { POST: accept }),
-    resource("/restore", { POST: (request) => restoreGroup(request, registrar), DELETE: abandon }),
+    resource("/restore", {
+      POST: {
+        query: [
+          "into",
+          "time",
+          "revision",
+          "only",
+          "prefix",
+          "exact",
+          "allow_empty",
+          "lease_ttl",
+          "accept_loss",
+          "revive_tokens",
+          "former",
+          "if_absent",
+          "dry_run",
+        ],
+        handle: (request) => restoreGroup(request, registrar),
+      },
+      DELETE: abandon,
+    }),
   ];
 }
 

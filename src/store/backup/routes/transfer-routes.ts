@@ -41,7 +41,27 @@ const pageTimeoutMs = 30_000;
 const exportPageBytes = 6 * 1024 * 1024;
 const maxParts = 1_000_000;
 
-export const backupRoutes = [streamResource("/export", inGroup(exportKeys)), resource("/import", { POST: importKeys })];
+export const backupRoutes = [
+  streamResource("/export", { query: ["prefix", "revision", "summary"], handle: inGroup(exportKeys) }),
+  resource("/import", {
+    POST: {
+      query: [
+        "prefix",
+        "if_absent",
+        "dry_run",
+        "lease_ttl",
+        "revive_tokens",
+        "part",
+        "source_revision",
+        "compare",
+        "accept_loss",
+        "format",
+      ],
+      hasBody: true,
+      handle: importKeys,
+    },
+  }),
+];
 
 async function exportKeys({ cluster, request, target, parameters }: GroupRequest): Promise<Response> {
   const prefix = parameters.bound("prefix") ?? new Uint8Array(0);

@@ -27,7 +27,7 @@ export interface OperationDescription {
   readonly id: string;
   readonly summary: string;
   readonly description?: string;
-  /** The query parameters besides `timeout`. Null if there is no `timeout` either. `accepted.ts` lists the same names. */
+  /** The query parameters besides `timeout`. Null if there is no `timeout` either. The route declares the same names. */
   readonly query?: ParameterSchemas | null;
   readonly headers?: ParameterSchemas;
   readonly body?: Body;

@@ -37,7 +37,10 @@ const lineBytes = 2048;
 /** The longest idempotency key of a batch. It leaves space for the number that is appended to it for each line. */
 const maxKeyLength = maxIdempotencyKeyLength - 5;
 
-export const batchRoutes = [resource("/batch", { POST: writeAll }), streamResource("/stream", inGroup(openStream))];
+export const batchRoutes = [
+  resource("/batch", { POST: { hasBody: true, handle: writeAll } }),
+  streamResource("/stream", { query: ["session"], handle: inGroup(openStream) }),
+];
 
 /**
  * Each line has an operation in the format of transactions, and the response has its result or error on the same line.

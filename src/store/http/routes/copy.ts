@@ -25,8 +25,8 @@ import { httpAdvice } from "../advice.ts";
 import { term } from "../../model/terms.ts";
 
 export const copyRoutes = [
-  resource("/copy", { POST: (request) => copyKeys(request, false) }),
-  resource("/move", { POST: (request) => copyKeys(request, true) }),
+  resource("/copy", { POST: { hasBody: true, handle: (request) => copyKeys(request, false) } }),
+  resource("/move", { POST: { hasBody: true, handle: (request) => copyKeys(request, true) } }),
 ];
 
 async function copyKeys({ request, headers, store }: GroupRequest, moves: boolean): Promise<Response> {

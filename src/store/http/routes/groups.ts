@@ -64,12 +64,15 @@ const concurrentGroups = 6;
 export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
   return [
     plainResource("/v1/groups", {
-      GET: (call) => (call.c.req.query("name") === undefined ? listGroups(groupRequest(call)) : listNamed(call)),
+      GET: {
+        query: ["limit", "cursor", "status", "deleted", "name"],
+        handle: (call) => (call.c.req.query("name") === undefined ? listGroups(groupRequest(call)) : listNamed(call)),
+      },
     }),
     resource("/v1/groups/:group", {
       GET: describeGroup,
-      PUT: (request) => putGroup(request, tokens),
-      DELETE: (request) => removeGroup(request, tokens),
+      PUT: { query: ["recreate"], hasBody: true, handle: (request) => putGroup(request, tokens) },
+      DELETE: { query: ["confirm", "epoch"], handle: (request) => removeGroup(request, tokens) },
     }),
   ];
 }

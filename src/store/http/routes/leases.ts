@@ -24,8 +24,11 @@ const leaseRule = "must be a 64-bit integer in decimal digits, and not 0";
 const minTtlMs = 1000;
 
 export const leaseRoutes = [
-  resource("/leases", { GET: listLeases, POST: grantLease }),
-  resource("/leases/:id", { GET: showLease, DELETE: revokeLease }),
+  resource("/leases", { GET: listLeases, POST: { query: ["ttl", "id"], handle: grantLease } }),
+  resource("/leases/:id", {
+    GET: { query: ["keys", "key", "revision"], handle: showLease },
+    DELETE: { query: ["key", "token"], handle: revokeLease },
+  }),
   resource("/leases/:id/keepalive", { POST: keepAlive }),
 ];
 

@@ -21,8 +21,11 @@ const amountRule = "must be a whole number from 0 on, or Infinity";
 const windowRule = "must be a duration in ms, s, m, h or d, from 1ms to 366d";
 
 export const limitRoutes = [
-  resource("/limits/:name", { POST: take, DELETE: reset }),
-  resource("/limits/:name/refund", { POST: refund }),
+  resource("/limits/:name", {
+    POST: { query: ["max", "window", "cost", "sliding", "new_key"], handle: take },
+    DELETE: reset,
+  }),
+  resource("/limits/:name/refund", { POST: { query: ["window", "cost", "sliding", "revision"], handle: refund } }),
 ];
 
 /**

@@ -29,8 +29,12 @@ import { resource } from "./resource.ts";
 import { storeRefusal } from "../../service/refusals.ts";
 
 export const placeRoutes = [
-  resource("/leases/:id/place", { POST: enterQueue }),
-  resource("/leases/:id/place/wait", { POST: awaitAdmission }),
+  resource("/leases/:id/place", {
+    POST: { query: ["kind", "name", "slots", "stay", "ttl"], hasBody: true, handle: enterQueue },
+  }),
+  resource("/leases/:id/place/wait", {
+    POST: { query: ["kind", "name", "slots", "stay", "token", "mod_revision", "wait"], handle: awaitAdmission },
+  }),
 ];
 
 const kinds = ["locks", "elections", "permits", "once"] as const;

@@ -199,10 +199,10 @@ const locks: QueueKind = {
 export const lockRoutes = [
   resource("/locks/:name", {
     GET: inQueue(locks, showLock),
-    POST: inQueue(locks, joinQueue),
-    DELETE: inQueue(locks, leaveQueue),
+    POST: { query: ["ttl", "lease", "wait"], hasBody: true, handle: inQueue(locks, joinQueue) },
+    DELETE: { query: ["token", "lease"], handle: inQueue(locks, leaveQueue) },
   }),
-  resource("/locks/:name/renew", { POST: inQueue(locks, renewWaiter) }),
+  resource("/locks/:name/renew", { POST: { query: ["token", "lease"], handle: inQueue(locks, renewWaiter) } }),
 ];
 
 async function showLock({ name, queue }: QueueRequest): Promise<Response> {
@@ -230,11 +230,18 @@ const elections: QueueKind = {
 
 export const electionRoutes = [
   resource("/elections/:name", { GET: inQueue(elections, showElection) }),
-  streamResource("/elections/:name/observe", (call) => streamFailures(call, inQueue(elections, observeElection))),
-  resource("/elections/:name/campaign", { POST: inQueue(elections, joinQueue) }),
-  resource("/elections/:name/proclaim", { POST: inQueue(elections, proclaim) }),
-  resource("/elections/:name/resign", { POST: inQueue(elections, leaveQueue) }),
-  resource("/elections/:name/renew", { POST: inQueue(elections, renewWaiter) }),
+  streamResource("/elections/:name/observe", {
+    query: ["lastEventId"],
+    handle: (call) => streamFailures(call, inQueue(elections, observeElection)),
+  }),
+  resource("/elections/:name/campaign", {
+    POST: { query: ["ttl", "lease", "wait"], hasBody: true, handle: inQueue(elections, joinQueue) },
+  }),
+  resource("/elections/:name/proclaim", {
+    POST: { query: ["token", "lease"], hasBody: true, handle: inQueue(elections, proclaim) },
+  }),
+  resource("/elections/:name/resign", { POST: { query: ["token", "lease"], handle: inQueue(elections, leaveQueue) } }),
+  resource("/elections/:name/renew", { POST: { query: ["token", "lease"], handle: inQueue(elections, renewWaiter) } }),
 ];
 
 /** Changes the leader's value. */

@@ -1,14 +1,13 @@
 /**
  * Binds the handlers of a path to its methods.
  *
- * A method without a handler gets 405. Query parameters and bodies that `accepted.ts` does not list are refused. The
+ * A method without a handler gets 405. Query parameters and bodies that its route does not declare are refused. The
  * handlers of a `plainResource` check their parameters themselves.
  */
 
 import type { Hono } from "hono";
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { ApiError } from "../../../group/base/errors.ts";
-import { inputsOf } from "../accepted.ts";
 import { refuseBody } from "../body/ignored-body.ts";
 import {
   type ApiContext,
@@ -19,12 +18,25 @@ import {
 } from "../group-request.ts";
 
 type Handler<Call> = (call: Call) => Response | Promise<Response>;
+
+/** A handler with the inputs that it accepts. `npm test -- openapi` compares them with the description. */
+export interface Route<Call> {
+  /** The query parameters besides `timeout`. Null if there is no `timeout` either. */
+  readonly query?: readonly string[] | null;
+  readonly hasBody?: true;
+  /** Whether the handler refuses a body itself, with its own advice. */
+  readonly refusesBody?: true;
+  readonly handle: Handler<Call>;
+}
+
+/** A bare handler accepts only `timeout`. */
+type Declared<Call> = Route<Call> | Handler<Call>;
 /** The handlers of a path by method. The header `Allow` lists the methods in the order of this object. */
-export type Handlers<Call> = Readonly<Partial<Record<"GET" | "PUT" | "POST" | "PATCH" | "DELETE", Handler<Call>>>>;
+export type Handlers<Call> = Readonly<Partial<Record<"GET" | "PUT" | "POST" | "PATCH" | "DELETE", Declared<Call>>>>;
 
 export interface Resource {
   readonly path: string;
-  readonly handlers: Handlers<RouteCall>;
+  readonly routes: Readonly<Record<string, Route<RouteCall>>>;
   /** The header `Allow`, unless it follows from the handlers. */
   readonly allowed?: string;
 }
@@ -43,12 +55,7 @@ export function addResources(
     for (const one of all) {
       let byMethod: ReadonlyMap<string, Handler<ApiContext>> | undefined;
       app.all(base + one.path, (c) => {
-        byMethod ??= new Map(
-          Object.entries(one.handlers).map(([method, handle]) => [
-            method,
-            withInputs(method, one.path, handle, cluster),
-          ]),
-        );
+        byMethod ??= new Map(Object.entries(one.routes).map(([method, route]) => [method, withInputs(route, cluster)]));
         const { method } = c.req;
         return (byMethod.get(method === "HEAD" ? "GET" : method) ?? refuseMethod(allowedOf(one)))(c);
       });
@@ -59,8 +66,8 @@ export function addResources(
 /** The base paths of a group's resources. */
 export const groupBases = ["/v1", "/v1/groups/:group"];
 
-function allowedOf({ handlers, allowed }: Resource): string {
-  return allowed ?? Object.keys(handlers).join(", ").replace("GET", "GET, HEAD");
+function allowedOf({ routes, allowed }: Resource): string {
+  return allowed ?? Object.keys(routes).join(", ").replace("GET", "GET, HEAD");
 }
 
 /** Checks the group, the caller's role and the names of the parameters before the handler runs. */
@@ -70,19 +77,35 @@ export function inGroup(handle: Handler<GroupRequest>): Handler<RouteCall> {
 
 /** Declares a path whose handlers get a `GroupRequest`, after the checks of `inGroup`. */
 export function resource(path: string, handlers: Handlers<GroupRequest>): Resource {
-  const checked = Object.entries(handlers).map(([method, handle]) => [method, inGroup(handle)] as const);
-  return plainResource(path, Object.fromEntries(checked));
+  return resourceWith(inGroup, path, handlers);
 }
 
-function withInputs(
-  method: string,
+/** Declares a path whose handlers each run behind `wrap`. */
+export function resourceWith<Call>(
+  wrap: (handle: Handler<Call>) => Handler<RouteCall>,
   path: string,
-  handle: Handler<RouteCall>,
-  cluster: ClusterClient,
-): Handler<ApiContext> {
-  const { known, hasBody } = inputsOf(method, path);
-  // A `POST` of a key has two actions, and its handler gives the advice for each.
-  if (hasBody || `${method} ${path}` === "POST /kv/*") return (c) => handle({ c, cluster, known });
+  handlers: Handlers<Call>,
+): Resource {
+  const routes = Object.entries(handlers).map(([method, declared]) => {
+    const route = routeOf(declared);
+    return [method, { ...route, handle: wrap(route.handle) }] as const;
+  });
+  return { path, routes: Object.fromEntries(routes) };
+}
+
+function routeOf<Call>(declared: Declared<Call>): Route<Call> {
+  return typeof declared === "function" ? { handle: declared } : declared;
+}
+
+/** All query parameters of a route. */
+export function parametersOf({ query = [] }: Pick<Route<never>, "query">): readonly string[] {
+  return query === null ? [] : ["timeout", ...query];
+}
+
+function withInputs(route: Route<RouteCall>, cluster: ClusterClient): Handler<ApiContext> {
+  const { handle, hasBody = false, refusesBody = false } = route;
+  const known = parametersOf(route);
+  if (hasBody || refusesBody) return (c) => handle({ c, cluster, known });
   return async (c) => {
     await refuseBody(c.req.raw, known.length === 0 ? "Remove the body." : `Its query takes ${known.join(", ")}.`);
     return await handle({ c, cluster, known });
@@ -91,13 +114,14 @@ function withInputs(
 
 /** A path whose handlers read the request themselves. The handler of `GET` also serves `HEAD`. */
 export function plainResource(path: string, handlers: Handlers<RouteCall>): Resource {
-  return { path, handlers };
+  return resourceWith((handle) => handle, path, handlers);
 }
 
 /** A path whose response may be endless, so it refuses `HEAD`. */
-export function streamResource(path: string, handle: Handler<RouteCall>): Resource {
-  const get: Handler<RouteCall> = (call) => (call.c.req.method === "HEAD" ? refuseMethod("GET") : handle(call));
-  return { path, handlers: { GET: get }, allowed: "GET" };
+export function streamResource(path: string, declared: Declared<RouteCall>): Resource {
+  const route = routeOf(declared);
+  const get: Handler<RouteCall> = (call) => (call.c.req.method === "HEAD" ? refuseMethod("GET") : route.handle(call));
+  return { path, routes: { GET: { ...route, handle: get } }, allowed: "GET" };
 }
 
 function refuseMethod(allow: string): never {

@@ -65,11 +65,20 @@ export function forgetChangedTokens(app: ApiApp, directory: TokenDirectory): voi
 }
 
 export const tokenRoutes = [
-  plainResource("/v1/token", { GET: showCaller }),
-  plainResource("/v1/tokens", { GET: administer(list), POST: administer(create) }),
-  plainResource("/v1/tokens/:id", { GET: administer(show), PATCH: administer(change), DELETE: administer(remove) }),
-  plainResource("/v1/tokens/:id/rotate", { POST: administer(rotate) }),
-  resource("/v1/users", { GET: listUsers }),
+  plainResource("/v1/token", { GET: { query: null, handle: showCaller } }),
+  plainResource("/v1/tokens", {
+    GET: { query: ["limit", "cursor"], handle: administer(list) },
+    POST: { hasBody: true, handle: administer(create) },
+  }),
+  plainResource("/v1/tokens/:id", {
+    GET: administer(show),
+    PATCH: { query: ["disconnect"], hasBody: true, handle: administer(change) },
+    DELETE: { query: ["disconnect"], handle: administer(remove) },
+  }),
+  plainResource("/v1/tokens/:id/rotate", {
+    POST: { query: ["disconnect"], hasBody: true, handle: administer(rotate) },
+  }),
+  resource("/v1/users", { GET: { query: ["cursor"], handle: listUsers } }),
 ];
 
 function showCaller({ c }: RouteCall): Response {
@@ -201,7 +210,7 @@ async function listUsers({ cluster, target, parameters }: GroupRequest): Promise
   return jsonResponse(200, { users, cursor: next && encodeCursor(next) }, undefined);
 }
 
-export const usageRoutes = [resource("/usage", { GET: showUsage })];
+export const usageRoutes = [resource("/usage", { GET: { query: ["token"], handle: showUsage } })];
 
 /**
  * Counts the keys with the caller's prefixes, regardless of their author. Without a prefix, all keys of the group. An admin that

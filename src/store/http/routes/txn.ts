@@ -19,9 +19,9 @@ import { jsonResponse } from "../respond.ts";
 import { resource } from "./resource.ts";
 
 export const txnRoutes = [
-  resource("/txn", { POST: transact }),
-  resource("/compact", { POST: compact }),
-  resource("/sessions", { GET: listSessions, POST: openSession }),
+  resource("/txn", { POST: { hasBody: true, handle: transact } }),
+  resource("/compact", { POST: { hasBody: true, handle: compact } }),
+  resource("/sessions", { GET: listSessions, POST: { hasBody: true, handle: openSession } }),
   resource("/sessions/:id", { DELETE: closeSession }),
 ];
 

@@ -5,6 +5,7 @@
  * the last id as `Last-Event-ID`, and the watch resumes after it.
  */
 
+import { readParameters } from "../accepted.ts";
 import { parseDurationMs } from "../../../support/time/duration.ts";
 import {
   type EventBatches,
@@ -105,7 +106,12 @@ function startOf(from: number, lastEventId = ""): WatchPoint | undefined {
   throw new ApiError("invalid_header", "Last-Event-ID must be the id of an event that this API sent.");
 }
 
-export const watchRoutes = [streamResource("/watch", (call) => streamFailures(call, watch))];
+export const watchRoutes = [
+  streamResource("/watch", {
+    query: [...readParameters, "key", "prefix", "start", "end", "from", "prev", "events", "progress", "lastEventId"],
+    handle: (call) => streamFailures(call, watch),
+  }),
+];
 
 /** Responds only once the watch has started, so the client receives every change that follows the response. */
 async function watch({ cluster, request, headers, target, parameters }: GroupRequest): Promise<Response> {
