@@ -5,7 +5,7 @@
  * the API's `OperationReader`. So both accept the same operations.
  */
 
-import { lifetimeNames } from "../http/parse.ts";
+import { type ApiName, apiNames, type NameRows, namesIn } from "../http/accepted.ts";
 import { readCopy, reservePage } from "../http/routes/copy.ts";
 import { copiedState, missingValueIn } from "../../client/base/missing-values.ts";
 import { addSumFacts, findSumFacts, incrementsIn } from "../../client/base/sum-facts.ts";
@@ -41,10 +41,11 @@ import { bindingAdvice } from "./failure.ts";
 const maxPageSuffixLength = 8;
 const conditionFields = ["if_revision", "if_absent", "if_present"] as const;
 const writeFields = ["idempotency_key", ...conditionFields] as const;
-const optionFields: Readonly<Record<KeyOperation["kind"], readonly string[]>> = {
-  put: ["content_type", "metadata", ...lifetimeNames, "previous"],
-  delete: ["previous"],
-  increment: ["ttl", "min", "max"],
+/** The options that set the fields of each operation. Arguments set the key, the value and the amount. */
+const optionFields: { readonly [Kind in KeyOperation["kind"]]: NameRows<Kind, ApiName<Kind>> } = {
+  put: { ...apiNames.put, key: [], value: [], ignoreValue: [] },
+  delete: { ...apiNames.delete, key: [], rangeEnd: [] },
+  increment: { ...apiNames.increment, key: [], delta: [] },
 };
 
 export async function put(
@@ -192,7 +193,7 @@ function change<Kind extends KeyOperation["kind"]>(
   content: object,
   options: object,
 ): Promise<KeyWrite<Kind>> {
-  const { own, rest } = split(options, optionFields[kind]);
+  const { own, rest } = split(options, namesIn(optionFields[kind]));
   const keyBytes = keyOf(key);
   const conditions = conditionsIn(own);
   const operation = { ...rest, ...(toRestNames(content) as object), key: keyBytes };

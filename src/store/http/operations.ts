@@ -2,7 +2,7 @@
  * Reads the operations of a transaction from JSON.
  *
  * The store takes only durations, so an `expires_at` is converted with the current time, which the reader gets as
- * `nowMs`.
+ * `nowMs`. Each result satisfies `Required`, so that a new field does not compile until it is read.
  */
 
 import { parseExactJson } from "../../support/json/exact-json.ts";
@@ -20,6 +20,8 @@ import {
 } from "../model/limits.ts";
 import type {
   Compare,
+  DeleteOperation,
+  IncrementLimits,
   IncrementOperation,
   KeySpan,
   Operation,
@@ -29,7 +31,6 @@ import type {
 } from "../model/model.ts";
 import {
   allKeys,
-  deleteOperation,
   keysBetween,
   keysWithPrefix,
   oneKey,
@@ -38,7 +39,7 @@ import {
   single,
 } from "../model/operations.ts";
 import { largeValueAdvice } from "../model/large-values.ts";
-import { operationFields } from "./accepted.ts";
+import { type ApiName, operationFields } from "./accepted.ts";
 import { lifetimeOf, parseInt64, type Refuse, ttlMsOf } from "./parse.ts";
 import { storeRefusal } from "../service/refusals.ts";
 import { term } from "../model/terms.ts";
@@ -78,7 +79,7 @@ const targetNames = ["value", "version", "create_revision", "mod_revision", "lea
  * `{"key": "a", "exists": true}`, or `{"key": "a", "target": "mod_revision", "op": "=", "to": 7}`. `op` defaults to
  * `=`. If there are several keys, the compare must hold for all.
  */
-function readCompare(fields: Fields): Compare {
+function readCompare(fields: Fields): Required<Compare> {
   const span = readSpan(fields);
   const exists = fields.has("exists");
   if (exists === fields.has("target")) fields.refuseAll("must have either exists or target");
@@ -120,7 +121,7 @@ function readPut(fields: Fields, nowMs: number): PutOperation {
     ...lifetimeOf(words, nowMs, fields.refuse),
     previous: fields.flag("previous") ? "values" : "none",
     ignoreValue,
-  });
+  } satisfies Required<Omit<PutOperation, "kind">>);
 }
 
 function readValue(fields: Fields, name: "value" | "to"): Uint8Array {
@@ -158,7 +159,7 @@ function readRange(fields: Fields): RangeOperation {
     maxModRevision: fields.number("max_mod_revision"),
     minCreateRevision: fields.number("min_create_revision"),
     maxCreateRevision: fields.number("max_create_revision"),
-  });
+  } satisfies Required<Omit<RangeOperation, "kind">>);
 }
 
 const openBound = "is null. To delete up to that edge of the store, leave it out";
@@ -225,8 +226,8 @@ export class OperationReader {
   }
 
   /** `{"if": [compares], "then": [operations], "else": [operations]}`. Missing lists are empty. */
-  txn(value: unknown, path: string, depth = 1): TxnOperation {
-    const fields = new Fields(value, path, ["if", "then", "else"], this.wording);
+  txn(value: unknown, path: string, depth = 1): Required<TxnOperation> {
+    const fields = new Fields(value, path, operationFields.txn, this.wording);
     const lists = (["if", "then", "else"] as const).map((name) => fields.list(name) ?? []);
     // Checks only the limits of the encoding. The store checks those that include nested transactions.
     const maxLength = Math.max(...lists.map((list) => list.length));
@@ -269,7 +270,8 @@ export class OperationReader {
         // `previous` returns the deleted items.
         const given = fields(operationFields.delete);
         if (given.has("start") || given.has("end")) given.withoutNull(openBound, ["start", "end"]);
-        return deleteOperation(readSpan(given), given.flag("previous") ? "values" : "none");
+        const [span, previous] = [readSpan(given), given.flag("previous") ? "values" : "none"] as const;
+        return { kind, ...span, previous } satisfies Required<DeleteOperation>;
       }
       case "increment": {
         const given = fields(operationFields.increment);
@@ -284,7 +286,7 @@ export class OperationReader {
   }
 }
 
-type IncrementOption = "by" | "ttl" | "min" | "max";
+type IncrementOption = Exclude<ApiName<"increment">, "key" | "key_encoding">;
 
 const minInt64 = String(-(2n ** 63n));
 const maxInt64 = String(2n ** 63n - 1n);
@@ -297,10 +299,13 @@ export function incrementOf(
 ): IncrementOperation {
   const number = (name: Exclude<IncrementOption, "ttl">, otherwise: string): string =>
     parseInt64(words[name] ?? otherwise) ?? refuse(name, "must be a 64-bit integer in decimal digits");
-  const operation = { kind: "increment", key, delta: number("by", "1") } as const;
+  const operation = { kind: "increment", key, delta: number("by", "1") } satisfies Required<
+    Omit<IncrementOperation, "limits">
+  >;
   const { ttl } = words;
   if (ttl === undefined && words.min === undefined && words.max === undefined) return operation;
   const [min, max] = [number("min", minInt64), number("max", maxInt64)];
   if (BigInt(min) > BigInt(max)) refuse("min", "must not be greater than max");
-  return { ...operation, limits: { ttlMs: ttl === undefined ? 0 : ttlMsOf(ttl, refuse), min, max } };
+  const limits: Required<IncrementLimits> = { ttlMs: ttl === undefined ? 0 : ttlMsOf(ttl, refuse), min, max };
+  return { ...operation, limits };
 }

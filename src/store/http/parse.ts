@@ -88,7 +88,7 @@ function isDay(day: string): boolean {
   return !Number.isNaN(milliseconds) && new Date(milliseconds).toISOString().startsWith(day);
 }
 
-export const lifetimeNames = ["ttl", "expires_at", "lease", "keep_lease"] as const;
+const lifetimeNames = ["ttl", "expires_at", "lease", "keep_lease"] as const;
 
 /** The parameters or fields as the client sent them. */
 type LifetimeWords = Partial<Record<"ttl" | "expires_at" | "lease", string | undefined> & { keep_lease: boolean }>;

@@ -1,5 +1,6 @@
 /** Describes the paths that read, write, copy and watch keys for the OpenAPI document. */
 
+import type { ByParameter } from "../routes/kv.ts";
 import {
   answer,
   binaryBody,
@@ -21,9 +22,11 @@ import {
   oneOf,
   type OperationDescription,
   optional,
+  type ParameterSchemas,
   readDescriptions,
   type ResourceDescription,
   revisions,
+  type Schema,
   type Schemas,
   text,
   textThat,
@@ -146,7 +149,7 @@ export function kvDescription(): ResourceDescription {
           limit: described(pageLimit, "The maximum number of revisions on a page of the history. Default: 100."),
           cursor: textThat("The `cursor` of the previous page of the history."),
           values: flag("`true` adds the values to the history."),
-        },
+        } satisfies ByParameter<"get", Schema> & ParameterSchemas,
         headers: { ...conditionHeaders, ...bookmarkHeaders },
         answers: {
           200: {
@@ -161,7 +164,7 @@ export function kvDescription(): ResourceDescription {
       "PUT /kv/{key}": {
         id: "putKey",
         summary: "Stores the body under the key.",
-        query: lifetimeDescriptions,
+        query: lifetimeDescriptions satisfies ByParameter<"put", Schema>,
         headers: {
           ...writeHeaders,
           "Content-Type": textThat("Stored with the value."),
@@ -178,7 +181,7 @@ export function kvDescription(): ResourceDescription {
         summary: "Deletes one key.",
         query: {
           previous: flag("`true` returns the deleted item as `previous`. Of concurrent callers, only one gets it."),
-        },
+        } satisfies ByParameter<"delete", Schema>,
         headers: writeHeaders,
         answers: ok("The key's last revisions, and the store's revision after the deletion.", "Deleted"),
         errors: ["key_not_found"],
@@ -206,7 +209,7 @@ export function kvDescription(): ResourceDescription {
           ttl: textThat("The TTL of a new key, such as `30s`. An existing key keeps its own."),
           min: described({ type: "integer" }, "The least sum. A lower one is refused."),
           max: described({ type: "integer" }, "The greatest sum. A higher one is refused."),
-        },
+        } satisfies ByParameter<"increment", Schema>,
         headers: writeHeaders,
         answers: { ...ok("The sum.", "Number"), 201: answer("The key was created.", "Number") },
         errors: ["invalid_body", ...numberErrors, "method_not_allowed", ...capacityErrors],
@@ -246,7 +249,7 @@ export function kvDescription(): ResourceDescription {
             "The prefix of the keys to delete. It must not be empty. A `+` is ambiguous: write `%2B` or `%20`.",
           ),
           all: flag("`true` deletes every key."),
-        },
+        } satisfies ByParameter<"deleteMany", Schema>,
         headers: idempotencyHeaders,
         answers: ok("The number of deleted keys.", "Deletion"),
       },
@@ -256,7 +259,7 @@ export function kvDescription(): ResourceDescription {
         query: {
           ...readDescriptions,
           revision: described(positive, "The revision of the store to read, always linearizably. Default: the latest."),
-        },
+        } satisfies ByParameter<"get", Schema> & ParameterSchemas,
         headers: bookmarkHeaders,
         body: jsonData(objectOf({ keys: { ...listOf("KeyName"), minItems: 1, maxItems: 100 }, "keys_only?": boolean })),
         answers: ok("One item per key in the same order, or null for a missing key.", "Found"),

@@ -1,5 +1,6 @@
 /** Describes `/txn`, `/batch`, `/stream`, `/compact` and `/sessions` for the OpenAPI document. */
 
+import type { ApiName, PartKind } from "../accepted.ts";
 import {
   answer,
   capacityErrors,
@@ -17,7 +18,7 @@ import {
   type ResourceDescription,
   revisions,
   schemaOf,
-  type Schemas,
+  type Schema,
   text,
   textThat,
   boolean,
@@ -26,25 +27,28 @@ import {
 
 const keyName = { key: text, "key_encoding?": encoding };
 /** The fields that select keys: one key, a prefix, a range, or all keys. */
-const span = { ...keyName, prefix: text, start: text, end: text, all: boolean };
-const options = (fields: Schemas) => objectOf(optional(fields));
+const span = { key: text, key_encoding: encoding, prefix: text, start: text, end: text, all: boolean };
+const options = <Kind extends PartKind>(fields: Record<ApiName<Kind>, Schema>) => objectOf(optional(fields));
+const withKey = (schema: Schema): Schema => ({ ...schema, required: ["key"] });
 const int64 = either({ type: "integer" }, textThat("Decimal digits."));
 const time = either(text, whole);
 
-const put = objectOf({
-  ...keyName,
-  ...optional({ value: text, encoding, content_type: text, metadata: { description: "Any JSON." } }),
-  ...optional({
-    ttl: time,
-    expires_at: time,
-    lease: int64,
-    keep_lease: boolean,
-    keep_value: boolean,
-    previous: boolean,
-  }),
+const put = options<"put">({
+  key: text,
+  key_encoding: encoding,
+  value: text,
+  encoding,
+  content_type: text,
+  metadata: { description: "Any JSON." },
+  ttl: time,
+  expires_at: time,
+  lease: int64,
+  keep_lease: boolean,
+  keep_value: boolean,
+  previous: boolean,
 });
 
-const get = options({
+const get = options<"get">({
   ...span,
   limit: whole,
   revision: whole,
@@ -58,9 +62,16 @@ const get = options({
   max_create_revision: whole,
 });
 
-const deletion = options({ ...span, previous: boolean });
-const increment = objectOf({ ...keyName, ...optional({ by: int64, ttl: time, min: int64, max: int64 }) });
-const compare = options({
+const deletion = options<"delete">({ ...span, previous: boolean });
+const increment = options<"increment">({
+  key: text,
+  key_encoding: encoding,
+  by: int64,
+  ttl: time,
+  min: int64,
+  max: int64,
+});
+const compare = options<"compare">({
   ...span,
   exists: boolean,
   target: oneOf("value", "version", "create_revision", "mod_revision", "lease"),
@@ -69,13 +80,15 @@ const compare = options({
   encoding,
 });
 
+type TxnFields<Field> = Record<"if" | "then" | "else", Field>;
+
 /**
  * Returns an object that has the arguments as its fields `if`, `then` and `else`. It is built this way because an
  * object literal with a `then` would look like a promise.
  */
-function txnFields<Field>(...fields: readonly Field[]): Record<string, Field> {
+function txnFields<Field>(...fields: readonly Field[]): TxnFields<Field> {
   const names = ["if", "then", "else"];
-  return Object.fromEntries(fields.map((field, at) => [names[at] ?? "", field]));
+  return Object.fromEntries(fields.map((field, at) => [names[at] ?? "", field])) as TxnFields<Field>;
 }
 
 const ndjson = (name: string) => ({
@@ -87,7 +100,7 @@ export function txnDescription(): ResourceDescription {
     name: "transactions",
     description: "Transactions, batches, compaction and sessions.",
     schemas: {
-      Txn: options(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
+      Txn: options<"txn">(txnFields(listOf("Compare"), listOf("Operation"), listOf("Operation"))),
       Compare: {
         ...compare,
         description:
@@ -95,10 +108,10 @@ export function txnDescription(): ResourceDescription {
           "are compared as bytes. For a missing key, a compare of `value` is false, and the other targets count as 0.",
       },
       Operation: either(
-        objectOf({ put }),
+        objectOf({ put: withKey(put) }),
         objectOf({ get }),
         objectOf({ delete: deletion }),
-        objectOf({ increment }),
+        objectOf({ increment: withKey(increment) }),
         objectOf({ txn: "Txn" }),
       ),
       OperationResult: either(
@@ -161,7 +174,7 @@ export function txnDescription(): ResourceDescription {
         id: "compact",
         summary: "Deletes the history before a revision.",
         headers: idempotencyHeaders,
-        body: jsonData(objectOf({ revision: { ...whole, minimum: 1 } })),
+        body: jsonData(objectOf({ revision: { ...whole, minimum: 1 } } satisfies Record<ApiName<"compact">, Schema>)),
         answers: ok("Compacted.", "Compaction"),
         errors: ["compacted", "future_revision"],
       },
@@ -178,7 +191,7 @@ export function txnDescription(): ResourceDescription {
         summary: "Opens a session for idempotency keys.",
         description: "The `ttl` defaults to an hour, and restarts with each write. Later writes get `session_expired`.",
         headers: idempotencyHeaders,
-        body: { ...jsonData(options({ ttl: time })), required: false },
+        body: { ...jsonData(options<"sessionOpen">({ ttl: time })), required: false },
         answers: { 201: answer("The session's id, for `Idempotency-Session`.", "Session") },
         errors: ["too_many_sessions"],
       },

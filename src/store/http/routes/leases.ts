@@ -6,6 +6,7 @@ import { maxTtlMs } from "../../model/limits.ts";
 import { type LeaseId, noLease } from "../../model/model.ts";
 import type { KeyAtRevision } from "../../model/query-model.ts";
 import { keyHas } from "../../model/operations.ts";
+import { apiNames, namesIn } from "../accepted.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { closedStoreError, isLimitedToOnce } from "../../../group/base/maintenance.ts";
 import { ApiError } from "../../../group/base/errors.ts";
@@ -24,12 +25,12 @@ const leaseRule = "must be a 64-bit integer in decimal digits, and not 0";
 const minTtlMs = 1000;
 
 export const leaseRoutes = [
-  resource("/leases", { GET: listLeases, POST: { query: ["ttl", "id"], handle: grantLease } }),
+  resource("/leases", { GET: listLeases, POST: { query: namesIn(apiNames.leaseGrant), handle: grantLease } }),
   resource("/leases/:id", {
     GET: { query: ["keys", "key", "revision"], handle: showLease },
-    DELETE: { query: ["key", "token"], handle: revokeLease },
+    DELETE: { query: [...namesIn(apiNames.leaseRevoke), "key", "token"], handle: revokeLease },
   }),
-  resource("/leases/:id/keepalive", { POST: keepAlive }),
+  resource("/leases/:id/keepalive", { POST: { query: namesIn(apiNames.leaseKeepAlive), handle: keepAlive } }),
 ];
 
 /** `ttl` is required. `id` selects an unused id. */

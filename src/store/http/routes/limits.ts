@@ -7,6 +7,7 @@ import { storedName } from "../../service/coordination/wait-queue.ts";
 import type { IdempotencyKey } from "../../service/idempotency.ts";
 import { maxWindowMs } from "../../model/limits.ts";
 import type { LimitCommand } from "../../model/model.ts";
+import { apiNames, namesIn } from "../accepted.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../headers.ts";
 import { refuseParameter } from "../parameters.ts";
@@ -22,10 +23,12 @@ const windowRule = "must be a duration in ms, s, m, h or d, from 1ms to 366d";
 
 export const limitRoutes = [
   resource("/limits/:name", {
-    POST: { query: ["max", "window", "cost", "sliding", "new_key"], handle: take },
+    POST: { query: [...namesIn(apiNames.limit), "new_key"], handle: take },
     DELETE: reset,
   }),
-  resource("/limits/:name/refund", { POST: { query: ["window", "cost", "sliding", "revision"], handle: refund } }),
+  resource("/limits/:name/refund", {
+    POST: { query: [...namesIn({ ...apiNames.limit, max: [] }), "revision"], handle: refund },
+  }),
 ];
 
 /**
@@ -56,7 +59,11 @@ async function reset(call: GroupRequest): Promise<Response> {
   return jsonResponse(200, { reset: true }, await resetLimit(call.store, await storedNameOf(call), keyOf(call)));
 }
 
-async function commandOf(call: GroupRequest, action: LimitCommand["action"], max: number): Promise<LimitCommand> {
+async function commandOf(
+  call: GroupRequest,
+  action: LimitCommand["action"],
+  max: number,
+): Promise<Required<LimitCommand>> {
   const { parameters } = call;
   const name = await storedNameOf(call);
   const windowMs =

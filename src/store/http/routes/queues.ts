@@ -15,6 +15,7 @@ import type { Waiter, WaiterId, WaiterName } from "../../service/coordination/wa
 import { ApiError, inDoubt } from "../../../group/base/errors.ts";
 import type { StoreOutcome } from "../../service/store.ts";
 import { keyJson, valueJson } from "../../model/item-json.ts";
+import { apiNames, namesIn } from "../accepted.ts";
 import { writesOf } from "../auth/caller.ts";
 import { peek, readBody, refuseCompression } from "../body/body.ts";
 import { misplacedParameters } from "../body/ignored-body.ts";
@@ -196,13 +197,15 @@ const locks: QueueKind = {
   missing: ["lock_not_held", "No such holder or waiter. It was released, its lease has expired, or it never existed."],
 };
 
+const waiterParameters = namesIn(apiNames.waiter);
+
 export const lockRoutes = [
   resource("/locks/:name", {
     GET: inQueue(locks, showLock),
     POST: { query: ["ttl", "lease", "wait"], hasBody: true, handle: inQueue(locks, joinQueue) },
-    DELETE: { query: ["token", "lease"], handle: inQueue(locks, leaveQueue) },
+    DELETE: { query: waiterParameters, handle: inQueue(locks, leaveQueue) },
   }),
-  resource("/locks/:name/renew", { POST: { query: ["token", "lease"], handle: inQueue(locks, renewWaiter) } }),
+  resource("/locks/:name/renew", { POST: { query: waiterParameters, handle: inQueue(locks, renewWaiter) } }),
 ];
 
 async function showLock({ name, queue }: QueueRequest): Promise<Response> {
@@ -238,10 +241,10 @@ export const electionRoutes = [
     POST: { query: ["ttl", "lease", "wait"], hasBody: true, handle: inQueue(elections, joinQueue) },
   }),
   resource("/elections/:name/proclaim", {
-    POST: { query: ["token", "lease"], hasBody: true, handle: inQueue(elections, proclaim) },
+    POST: { query: waiterParameters, hasBody: true, handle: inQueue(elections, proclaim) },
   }),
-  resource("/elections/:name/resign", { POST: { query: ["token", "lease"], handle: inQueue(elections, leaveQueue) } }),
-  resource("/elections/:name/renew", { POST: { query: ["token", "lease"], handle: inQueue(elections, renewWaiter) } }),
+  resource("/elections/:name/resign", { POST: { query: waiterParameters, handle: inQueue(elections, leaveQueue) } }),
+  resource("/elections/:name/renew", { POST: { query: waiterParameters, handle: inQueue(elections, renewWaiter) } }),
 ];
 
 /** Changes the leader's value. */

@@ -8,6 +8,7 @@ import { storesResult } from "../../service/coordination/running-once.ts";
 import type { StoreClient } from "../../service/store.ts";
 import { maxSessionTtlMs } from "../../model/limits.ts";
 import { largeValueAdvice } from "../../model/large-values.ts";
+import { apiNames, namesIn } from "../accepted.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { readJsonBody, readOptionalJsonBody } from "../body/json-body.ts";
 import { Fields } from "../body/json-fields.ts";
@@ -22,7 +23,7 @@ export const txnRoutes = [
   resource("/txn", { POST: { hasBody: true, handle: transact } }),
   resource("/compact", { POST: { hasBody: true, handle: compact } }),
   resource("/sessions", { GET: listSessions, POST: { hasBody: true, handle: openSession } }),
-  resource("/sessions/:id", { DELETE: closeSession }),
+  resource("/sessions/:id", { DELETE: { query: namesIn(apiNames.trimSessions), handle: closeSession } }),
 ];
 
 /**
@@ -45,7 +46,7 @@ async function transact({ request, headers, store }: GroupRequest): Promise<Resp
 /** The body is `{"revision": 7}`. That revision and later ones remain readable. */
 async function compact({ request, headers, store }: GroupRequest): Promise<Response> {
   const idempotencyKey = idempotencyOf(headers);
-  const fields = new Fields(await readJsonBody(request), "", ["revision"]);
+  const fields = new Fields(await readJsonBody(request), "", namesIn(apiNames.compact));
   const compactRevision = fields.number("revision");
   if (compactRevision < 1) fields.refuse("revision", "must be a positive integer");
   const body = { kind: "compact", revision: compactRevision } as const;
@@ -56,7 +57,7 @@ async function compact({ request, headers, store }: GroupRequest): Promise<Respo
 /** The body is `{"ttl": "1h"}` or empty. A session expires when it has had no command for `ttl`. */
 async function openSession({ request, headers, store }: GroupRequest): Promise<Response> {
   const idempotencyKey = idempotencyOf(headers);
-  const fields = new Fields(await readOptionalJsonBody(request), "", ["ttl"]);
+  const fields = new Fields(await readOptionalJsonBody(request), "", namesIn(apiNames.sessionOpen));
   const ttlMs = ttlMsOf(fields.words("ttl") ?? "1h", fields.refuse, maxSessionTtlMs);
   const { id, position } = await store.command("session", { kind: "sessionOpen", ttlMs }, { idempotencyKey });
   return jsonResponse(201, { id, ttl_ms: ttlMs }, position);
