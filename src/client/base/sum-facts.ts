@@ -8,7 +8,8 @@
 import { bytesOf, textOf } from "./bytes.ts";
 import type { IncrementOperation, Txn, TxnResult } from "./types.ts";
 
-type Increment = IncrementOperation["increment"];
+/** The fields that determine whether a sum is within its bounds. */
+type Increment = Omit<IncrementOperation["increment"], "ttlMs">;
 
 /** An error of the client or of the binding. */
 interface Refusal {
@@ -45,7 +46,8 @@ export function incrementsIn(txn: Txn): Increment[] {
     if (operation?.txn) return incrementsIn(operation.txn);
     if (!operation?.increment) return [];
     const { key, by, min, max } = operation.increment;
-    return { key: typeof key === "string" ? key : bytesOf(key), by, min, max } as Increment;
+    const copy = { key: typeof key === "string" ? key : bytesOf(key), by, min, max };
+    return copy satisfies Record<keyof Increment, unknown> as Increment;
   });
 }
 

@@ -11,7 +11,11 @@ import { maxJsonValues } from "../../support/json/json-limits.ts";
 import { missingBoundIn, missingValueIn, ttlRefusal } from "../../client/base/missing-values.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { maxTtlMs } from "../model/limits.ts";
+import type { FieldOf } from "../../client/base/option-names.ts";
+import type { LimitOptions } from "../../client/coordination/rate-limit.ts";
+import type { ApiName, PartKind } from "../http/accepted.ts";
 import { bytesFrom } from "./bytes.ts";
+import type * as types from "./types.ts";
 
 /** Longer names are not translated. No valid field has one, and the translation takes memory for each letter. */
 const maxNameLength = 100;
@@ -30,6 +34,42 @@ const restNames: ReadonlyMap<string, string> = new Map([
   ["ttlMs", "ttl"],
 ]);
 const callerNames: ReadonlyMap<string, string> = new Map(Array.from(restNames, ([name, rest]) => [rest, name]));
+
+type CamelCase<Name> = Name extends `${infer First}_${infer Rest}`
+  ? `${First}${Capitalize<CamelCase<Rest>>}`
+  : Name & string;
+/** The names for which `Options` has no field. The field of a duration ends in `Ms`. */
+type Without<Options, Name> = Name extends unknown
+  ? [FieldOf<Options> & `${CamelCase<Name>}${"" | "Ms"}`] extends [never]
+    ? Name
+    : never
+  : never;
+type Missing<Kind extends PartKind, Options = object> = Without<
+  Options,
+  Exclude<ApiName<Kind>, "key_encoding" | "encoding">
+>;
+type Excused<Names extends Listed, Listed = never> = Names;
+
+/**
+ * Compiles only if the types of the client and the binding have a field for each name of the REST API. The client can't
+ * import those names. A row lists the exceptions: names that are arguments, have another spelling, or are not offered.
+ */
+export type NamesWithoutOption = [
+  Excused<Missing<"put", types.PutOperation["put"]>, "keep_value">,
+  Excused<Missing<"get", types.GetOperation["get"]>, `${"min" | "max"}_${"mod" | "create"}_revision`>,
+  Excused<Missing<"delete", types.DeleteOperation["delete"]>>,
+  Excused<Missing<"increment", types.IncrementOperation["increment"]>>,
+  Excused<Missing<"txn", types.Txn>, "then" | "else">,
+  Excused<Missing<"compare", types.Compare>>,
+  Excused<Missing<"waiter", types.PlaceName>>,
+  Excused<Missing<"limit", LimitOptions>>,
+  Excused<Missing<"leaseGrant">, "ttl" | "id">,
+  Excused<Missing<"leaseRevoke">>,
+  Excused<Missing<"leaseKeepAlive">>,
+  Excused<Missing<"trimSessions">>,
+  Excused<Missing<"compact">, "revision">,
+  Excused<Missing<"sessionOpen">, "ttl">,
+];
 
 /**
  * Returns a copy of the argument with the REST API's names for all fields, including nested ones. The content of

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { type Entry, type Json, type PutOptions, RaftError, type Span } from "../../../client/index.ts";
+import type { OptionOf } from "../../../client/base/option-names.ts";
 import { textOf, toBytes, toKey } from "../bytes.ts";
 import {
   contextOf,
@@ -111,11 +112,7 @@ export function addWriteCommands(program: Command): void {
     .option("--ttl <duration>", "delete a new key after this time; an existing one keeps its own", parseLifetime)
     .action(async (name: string, by: bigint | undefined, { min, max, ttl }: IncrementFlags) => {
       const { connection, output, notation } = contextOf(increment);
-      const limits = {
-        ...(min !== undefined && { min }),
-        ...(max !== undefined && { max }),
-        ...(ttl !== undefined && { ttlMs: ttl }),
-      };
+      const limits = defined({ min, max, ttlMs: ttl } satisfies FromFlags<"increment">);
       await connection.run(async (store) => {
         const key = toKey(name, notation);
         const operation = { increment: { key, by: by ?? 1, ...limits } };
@@ -180,7 +177,8 @@ export function addWriteCommands(program: Command): void {
       if (span.end !== undefined && flags.range !== true && flags.yes !== true) await confirmRange(span, context);
       await connection.run(async (store) => {
         const { previous = false } = flags;
-        const deletion = store.txn({ success: [{ delete: { ...span, previous } }] });
+        const options = { previous } satisfies FromFlags<"delete">;
+        const deletion = store.txn({ success: [{ delete: { ...span, ...options } }] });
         const { results, revision } = await showElapsed("deleting", deletion);
         const { deleted = 0, previous: entries = [] } = results[0] ?? {};
         const result = { deleted, revision, ...(previous && { previous: entries.map(entryJson) }) };
@@ -281,10 +279,19 @@ async function valueOf(
 }
 
 function putOptionsOf(flags: PutFlags): PutOptions {
-  const { ttl, lease, keepLease, contentType, metadata, ifRevision, ifAbsent, ifPresent, previous } = flags;
-  const given = { ttlMs: ttl, lease, keepLease, contentType, ifRevision, ifAbsent, ifPresent, previous };
-  const options = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as PutOptions;
-  return metadata === undefined ? options : { ...options, metadata: parseMetadata(metadata) };
+  const { ttl, lease, keepLease, contentType, ifRevision, ifAbsent, ifPresent, previous } = flags;
+  const metadata = flags.metadata === undefined ? undefined : parseMetadata(flags.metadata);
+  const given = { ttlMs: ttl, expiresAt: undefined, lease, keepLease, contentType, metadata, previous };
+  return defined({ ...(given satisfies FromFlags<"put">), ifRevision, ifAbsent, ifPresent });
+}
+
+/** The value of each option of a write. It is undefined if the flag is not given, or if the option has no flag. */
+type FromFlags<Kind extends keyof OptionOf> = Record<OptionOf[Kind], unknown>;
+
+type Defined<Given> = { [Name in keyof Given]?: Exclude<Given[Name], undefined> };
+
+function defined<Given extends object>(given: Given): Defined<Given> {
+  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as Defined<Given>;
 }
 
 function parseMetadata(text: string): Json {

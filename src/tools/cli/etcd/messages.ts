@@ -1,7 +1,8 @@
 /**
  * Translates between the client's types and etcd's JSON.
  *
- * In etcd's JSON, keys and values are base64, and 64-bit numbers are strings.
+ * In etcd's JSON, keys and values are base64, and 64-bit numbers are strings. `Only` checks that a request has no
+ * further field, which would be dropped.
  */
 
 import {
@@ -15,6 +16,7 @@ import {
   type Span,
   type Txn,
 } from "../../../client/index.ts";
+import type { Only } from "../../../client/base/option-names.ts";
 import { afterPrefix, textOf } from "../bytes.ts";
 
 /** A key with its value. etcd leaves out fields that are 0 or empty. */
@@ -69,6 +71,9 @@ export function decode(text = ""): Uint8Array {
   return Uint8Array.from(Buffer.from(text, "base64"));
 }
 
+/** The fields that `boundsOf` translates. It needs no `all`, which is the span without bounds. */
+type Bound = "key" | "prefix" | "start" | "end" | "all";
+
 /** The bounds of a span. A zero byte as `range_end` means the end of all keys. */
 export function boundsOf({ key, prefix, start, end }: Span): { readonly key: string; readonly range_end?: string } {
   if (key !== undefined) return { key: encode(key) };
@@ -108,7 +113,7 @@ const targets = {
 } as const;
 
 function compareJson(compare: Compare): Readonly<Record<string, unknown>> {
-  const bounds = boundsOf(compare);
+  const bounds = boundsOf(compare satisfies Only<Compare, Bound | "exists" | "target" | "op" | "to">);
   if ("exists" in compare) {
     return { ...bounds, target: "CREATE", result: compare.exists ? "NOT_EQUAL" : "EQUAL", create_revision: "0" };
   }
@@ -121,7 +126,8 @@ function operandOf(to: Bytes | number, target: string): string {
   return target === "value" ? encode(to) : (textOf(bytesOf(to)) ?? "");
 }
 
-export function txnJson({ if: compares = [], success = [], failure = [] }: Txn): Readonly<Record<string, unknown>> {
+export function txnJson(txn: Txn): Readonly<Record<string, unknown>> {
+  const { if: compares = [], success = [], failure = [] } = txn satisfies Only<Txn, "if" | "success" | "failure">;
   return {
     compare: compares.map(compareJson),
     success: success.map(operationJson),
@@ -137,23 +143,35 @@ const sortTargets = {
   value: "VALUE",
 } as const;
 
+/** The options of a put that etcd does not have. */
+type Refused = "ttlMs" | "expiresAt" | "contentType" | "metadata" | "idempotencyKey";
+
 function operationJson(operation: Operation): Readonly<Record<string, unknown>> {
   if ("put" in operation) {
     const put: Partial<PutOperation["put"]> & { readonly keepValue?: boolean } = operation.put;
     const { key = "", value = "", lease, keepLease = false, keepValue = false, previous = false, ...rest } = put;
-    const [extra] = Object.keys(rest);
+    const [extra] = Object.keys(rest satisfies Only<typeof rest, Refused>);
     if (extra !== undefined) throw new RaftError("unsupported", `etcd has no ${extra}.`);
     const options = { lease: lease ?? "0", ignore_lease: keepLease, ignore_value: keepValue, prev_kv: previous };
     return { request_put: { key: encode(key), value: encode(value), ...options } };
   }
   if ("get" in operation) {
-    const { limit = 0, revision = 0, keysOnly = false, countOnly = false, order, sort = "key" } = operation.get;
+    const {
+      limit = 0,
+      revision = 0,
+      keysOnly = false,
+      countOnly = false,
+      order,
+      sort = "key",
+      ...span
+    } = operation.get;
     const options = { limit, revision, keys_only: keysOnly, count_only: countOnly };
     const sorting = { sort_order: order === "descending" ? "DESCEND" : "ASCEND", sort_target: sortTargets[sort] };
-    return { request_range: { ...boundsOf(operation.get), ...options, ...sorting } };
+    return { request_range: { ...boundsOf(span satisfies Only<typeof span, Bound>), ...options, ...sorting } };
   }
   if ("delete" in operation) {
-    return { request_delete_range: { ...boundsOf(operation.delete), prev_kv: operation.delete.previous ?? false } };
+    const { previous = false, ...span } = operation.delete;
+    return { request_delete_range: { ...boundsOf(span satisfies Only<typeof span, Bound>), prev_kv: previous } };
   }
   if ("txn" in operation) return { request_txn: txnJson(operation.txn) };
   throw new RaftError("unsupported", `etcd has no operation ${Object.keys(operation).join()}.`);
