@@ -5,7 +5,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, request } from "undici";
-import { internalHeader } from "../../src/node/protocol/calls.ts";
 import type { Random } from "../sim/random.ts";
 import { deliveryPath, nodeOf } from "./routed-namespace.ts";
 

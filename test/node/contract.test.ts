@@ -10,7 +10,7 @@ test("a state machine needs `apply` and `query`, and all else is optional", () =
 });
 
 test("only the hooks of the package's own state machines are hidden from users", () => {
-  type OfEnvelopes = "readsEnvelopes" | "seedOf" | "together" | "keptResult" | "sweeps";
+  type OfEnvelopes = "isLater" | "readsEnvelopes" | "seedOf" | "together" | "keptResult" | "sweeps";
   type OfStore = "minRules" | "isUnwatched" | "timerNeedsCause";
   type OfClasses = "mayDiffer" | "readMethods" | "keepsResults" | "unseenRefusal" | "failingSchedule" | "startup";
   expectTypeOf<Exclude<keyof HostedMachine, keyof StateMachine>>().toEqualTypeOf<OfEnvelopes | OfStore | OfClasses>();

@@ -28,14 +28,14 @@ const programs: Readonly<Record<string, (sql: Sql) => StateMachine>> = {
     exactlyOnce(sql, { ...journal(sql), workOf: (command) => strictly.decode(command).length }),
   "catches what the wrapper throws": (sql) => {
     const wrapped = exactlyOnce(sql, journal(sql));
-    const apply: StateMachine["apply"] = (all) => {
+    const apply: StateMachine["apply"] = (all, finishLater) => {
       try {
-        return wrapped.apply(all);
+        return wrapped.apply(all, finishLater);
       } catch {
         return all.map(() => new Uint8Array());
       }
     };
-    return { tables: wrapped.tables, apply, query: (query) => wrapped.query(query) };
+    return { tables: wrapped.tables, apply, query: wrapped.query.bind(wrapped) };
   },
 };
 const cases = Object.keys(programs).flatMap((name) =>
@@ -65,9 +65,9 @@ test.each(cases)("nodes of a machine that %s stop at it, until the later release
     await expect(scene.run((caller) => caller.group().query())).rejects.toThrow("Deploy that release again");
     // One node has applied the command, and could be lost.
     scene.stop(leader);
-    await expect(scene.run((caller) => skipEntry(caller.cluster, caller.target(), position.index))).rejects.toThrow(
-      "No node has failed",
-    );
+    await expect(
+      scene.run((caller) => skipEntry(caller.cluster, caller.target(), Number(position.index))),
+    ).rejects.toThrow("No node has failed");
     scene.heal();
 
     scene.deploy(later);
