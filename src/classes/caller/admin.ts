@@ -7,11 +7,10 @@
 
 import { ApiError } from "../../group/base/errors.ts";
 import { eraseUnlisted } from "../../group/administration/unlisted.ts";
-import { exportObject } from "../transfer/whole-export.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
 import { getStream, putStream } from "../../group/backups/export-bucket.ts";
-import { exportStream } from "../transfer/export-stream.ts";
+import { exportObject, exportStream } from "../transfer/export-stream.ts";
 import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
 import { registerDeletion } from "../transfer/registration.ts";
@@ -19,7 +18,10 @@ import { type CommonAdmin, commonAdminOf, type UsingTarget } from "../../group/a
 
 /** Each method can be called again after it has failed. */
 export interface ObjectAdmin extends CommonAdmin {
-  /** Returns all rows, stored values, schedules, pending effects and the alarm as they were at one moment, in up to 32 MB. */
+  /**
+   * Returns all rows, stored values, schedules, pending effects and the alarm as they were at one moment, in up to 32 MB.
+   * It waits for another export of the object, and starts again if its node is lost.
+   */
   export(): Promise<Uint8Array>;
   /** The same for an object of any size. Read the stream to its end, or cancel it. It fails if its node is lost. */
   exportStream(): Promise<ReadableStream<Uint8Array>>;

@@ -57,8 +57,10 @@ type State = { id: string; owner: string; read_ms: number };
 const stateTable = `${exportPrefix}state`;
 const answerBudget: Readonly<Budget> = { bytes: 2_000_000, rows: 20_000 };
 /** A node has one cut at a time. Another export can replace it once its owner has not read for this long. */
-const yieldAfterMs = 30_000;
+export const yieldAfterMs = 30_000;
 export const otherExportText = `Another export of this object is under way. Call again when it has ended, or has not been read for ${yieldAfterMs / 1000} s.`;
+export const endedEarlyText =
+  "The export has ended early: the tables were migrated or replaced, or it was not read for too long. Export again.";
 /** A cut that is not read for this long is dropped, so that writes stop saving rows for it. */
 const maxPauseMs = 600_000;
 
@@ -143,11 +145,7 @@ export class ExportCut {
 
   private read(id: string, rest: Page): CutPages {
     const cut = this.state()?.id === id && hasTable(this.sql, rest.table) ? this.cutOf(rest.table) : undefined;
-    if (cut?.hasTriggers !== true) {
-      throw new Error(
-        "The export has ended early: the tables were migrated or replaced, or it was not read for too long. Export again.",
-      );
-    }
+    if (cut?.hasTriggers !== true) throw new Error(endedEarlyText);
     this.sql.exec(`UPDATE ${stateTable} SET read_ms = ?`, Date.now());
     const { after } = contentOf(rest);
     // Only this request shows that the caller has the rows before. Its answer may get lost.

@@ -4,28 +4,16 @@
  * An export has all data of one replicated object as a sequence of "pages", each with the rows of one range of keys of
  * a table. Backups are exports too. A restore must not take a damaged or shortened one, so both formats have checksums.
  *
- * 1. The SHA-256 of the rest, and one value with all pages. `$admin.export()` writes it.
+ * 1. The SHA-256 of the rest, and one value with all pages. `$admin.export()` wrote it up to 0.10.0.
  * 2. Frames (`src/group/backups/export-frames.ts`): a header, and the pages. It can be written and read as a stream.
  */
 
 import { equalBytes } from "../../support/bytes/compare.ts";
-import { sha256 } from "../../support/bytes/digest.ts";
-import { ByteWriter } from "../../support/bytes/records.ts";
 import { encodeValue } from "../codec/values.ts";
 import { exportFormats, FrameWriter } from "../../group/backups/export-frames.ts";
 import { type ExportHeader, readExportPages } from "./export-pages.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import type { Page } from "./table-pages.ts";
-
-interface Whole extends Omit<ExportHeader, "id"> {
-  readonly pages: readonly Page[];
-}
-
-export async function encodeWhole(content: Whole): Promise<Uint8Array> {
-  const bytes = encodeValue(content, "");
-  const digest = await sha256(bytes);
-  return new ByteWriter(bytes.length + 64).u8(exportFormats.whole).raw(digest).raw(bytes).finish();
-}
 
 export async function* encodeFrames(
   header: ExportHeader,

@@ -18,13 +18,20 @@ import {
 import { insertExact } from "../../support/sql/exact.ts";
 import { quoted, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
+import { read } from "../calls/object-calls.ts";
+import { returnedIn } from "../codec/call-codec.ts";
 import { decodeValue } from "../codec/values.ts";
 import { hasOwnRows, isSearch, plainSchema, rowsTableOf } from "../tables/search-rows.ts";
 import { valuesTable } from "../tables/stored-values.ts";
-import { type ExportAnswer, exportedTables, type ExportRange } from "./table-export.ts";
+import {
+  type ExportAnswer,
+  exportedTables,
+  exportMethod,
+  type ExportRange,
+  type ExportRequest,
+} from "./table-export.ts";
 import { contentOf, exportedParts } from "./table-import.ts";
 import type { Page } from "./table-pages.ts";
-import { readRanges } from "./whole-export.ts";
 
 export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" | "setAlarm" | "deleteAlarm"> & {
   readonly sql: Sql;
@@ -76,6 +83,10 @@ export async function copyToPlain(
   await (alarmMs === null ? storage.deleteAlarm() : storage.setAlarm(alarmMs));
 }
 
+async function readRanges(target: Target, request: ExportRequest): Promise<ExportAnswer> {
+  return returnedIn(await read(target, { method: exportMethod, args: [request] }, "linearizable")) as ExportAnswer;
+}
+
 function begin({ sql, kv }: PlainStorage, move: number, answer: ExportAnswer): Progress {
   // The first request asks for the outline.
   const { version, outline } = answer as Required<ExportAnswer>;
@@ -101,10 +112,10 @@ function deleteValues(kv: SyncKvStorage): void {
   }
 }
 
-function store({ sql, kv }: PlainStorage, before: Progress, { read, rest }: ExportAnswer): Progress {
+function store({ sql, kv }: PlainStorage, before: Progress, { read: ranges, rest }: ExportAnswer): Progress {
   const searches = new Map(before.schema.filter(hasOwnRows).map(({ name }) => [rowsTableOf(name), name]));
   withoutForeignKeyChecks(sql, () => {
-    for (const page of read.flatMap((range) => range.page ?? [])) {
+    for (const page of ranges.flatMap((range) => range.page ?? [])) {
       if (page.table === valuesTable) putValues(kv, page);
       else if (!exportedParts.includes(page.table)) insertRows(sql, searches.get(page.table) ?? page.table, page);
     }

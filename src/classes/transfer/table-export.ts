@@ -1,9 +1,12 @@
 /**
- * Reads the rows of a replicated object for an export, some megabytes at a time.
+ * Reads the rows of a replicated object for its move back to a plain object, some megabytes at a time.
  *
  * The node keeps no state between these reads. The caller names ranges of keys, each with the digest of the rows that
  * it already has. The node returns a page of rows for each range that has changed, and lists the ranges that did not
  * fit into the answer.
+ *
+ * A Worker of 0.10.0 also reads `export()` this way. Only it needs the digests, `withEffects`, and the identity and the
+ * schema on the pages.
  */
 
 import { hasTable, machineTables, parentsFirst } from "../../support/sql/definitions.ts";
@@ -18,7 +21,7 @@ import { nextAlarmMs } from "../effects/schedules.ts";
 import { effectsTable } from "./carried-effects.ts";
 import { classSchema, exportedSchema } from "./class-schema.ts";
 
-/** The name by which an export calls `exportRanges`. No class can have a method of this name. */
+/** The name by which a Worker calls `exportRanges`. No class can have a method of this name. */
 export const exportMethod = "#export";
 
 export interface ExportRange {

@@ -1,5 +1,6 @@
 /** Tests deploys from the previous release, the data of earlier releases, and the operations on a whole object, in virtual time. */
 
+import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts";
@@ -15,6 +16,8 @@ import { Application, nodes } from "./application.ts";
 import { serviceUrl } from "./generated.ts";
 import { Watcher } from "./watcher.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
+import { exportPrefix } from "../../../src/support/sql/own-names.ts";
+import { dropAll } from "../../../src/support/sql/table-shape.ts";
 
 const former = await loadReplicated("75fb1e0");
 const previous = await loadReplicated(previousRelease);
@@ -493,6 +496,75 @@ test("a small stream stores nothing, and has the values and schedules", async ()
   await pass(120_000);
   expect(await use((stub) => stub.count(), "b")).toBe(1);
   expect(deployment.object("b/n1").sql.exec("SELECT 1 FROM replicated_values").toArray()).toHaveLength(1);
+});
+
+/** Restores an export into the object `b`, and returns its rows. */
+async function rowsIn(exported: Uint8Array): Promise<readonly string[]> {
+  await use((stub) => stub.$admin.restore(exported), "b");
+  await pass(1000);
+  return rowsOf("b/n1");
+}
+
+test("export() waits for concurrent exports, and for one that was abandoned", async () => {
+  await fillFolders();
+  await beginExport();
+  const exports = await use((stub) => Promise.all([1, 2, 3].map(() => stub.$admin.export())));
+  expect(leftOfExports()).toEqual([]);
+  for (const exported of exports) expect(await rowsIn(exported)).toEqual(rowsOf("a/n1"));
+});
+
+test("export() gives up while another export goes on being read", async () => {
+  await fillFolders();
+  await beginExport();
+  const { leader } = await use((stub) => stub.$admin.status());
+  deployment.object(`a/${leader}`).sql.exec(`UPDATE ${exportPrefix}state SET read_ms = read_ms + 300000`);
+  await expect(use((stub) => stub.$admin.export())).rejects.toThrow("Another export");
+});
+
+test.each([
+  ["is lost", (leader: string) => change(leader, { isDown: true })],
+  ["drops its cut", (leader: string) => dropAll(deployment.object(`a/${leader}`).sql, [exportPrefix])],
+])("export() starts again if its node %s", async (_, interrupt) => {
+  await fillFolders();
+  const rows = rowsOf("a/n1");
+  const { leader } = await use((stub) => stub.$admin.status());
+  const { actor, env } = deployment.isolate(new Random(1));
+  const { timeline } = deployment;
+  const exports: Promise<Uint8Array>[] = [];
+  timeline.after(
+    0,
+    actor,
+    () =>
+      void exports.push(
+        replicas(env["GENERATED"] as never, env)
+          .get("a")
+          .$admin.export(),
+      ),
+  );
+  expect(await timeline.run(timeline.nowMs + 5000, () => leftOfExports().length > 0)).toBe(true);
+  interrupt(leader ?? "");
+  await pass(40_000);
+  expect(await rowsIn(await (exports[0] as Promise<Uint8Array>))).toEqual(rows);
+});
+
+test("export() refuses more than 32 MB, and leaves nothing behind", async () => {
+  deployment.firstClass = classWith("CREATE TABLE files (bytes)");
+  for (let count = 0; count < 36; count += 1) await exec("INSERT INTO files VALUES (zeroblob(950000))");
+  await expect(use((stub) => stub.$admin.export())).rejects.toThrow("Use exportTo() or exportStream()");
+  expect(leftOfExports()).toEqual([]);
+});
+
+test("an export of format 1, as 0.10.0 has written it, is restored with its values and schedules", async () => {
+  const exported = new Uint8Array(readFileSync(`${import.meta.dirname}/export-format-1.bin`));
+  expect(exported[0]).toBe(1);
+  await expect(rowsIn(exported.with(exported.length - 1, (exported.at(-1) ?? 0) ^ 1))).rejects.toThrow(
+    "not a complete export",
+  );
+  await rowsIn(exported);
+  await pass(120_000);
+  const { sql } = deployment.object("b/n1");
+  expect(sql.exec("SELECT cents FROM lines ORDER BY cents").toArray()).toEqual([{ cents: 1 }, { cents: 100 }]);
+  expect(sql.exec("SELECT key FROM replicated_values").toArray()).toEqual([{ key: "later" }]);
 });
 
 test("an export of 0.3.0 is restored", async () => {
