@@ -133,7 +133,7 @@ function withWrangler(wrangler: string, files: Files = {}): Files {
   return { "wrangler.json": json(), "package.json": JSON.stringify({ devDependencies: { wrangler } }), ...files };
 }
 
-test.each([withWrangler("^4.1.0"), withWrangler("4.123.0"), withWrangler("^4.100.0", npmLock)])(
+test.each([withWrangler("^4.1.0"), withWrangler("4.63.0"), withWrangler("^4.100.0", npmLock)])(
   "accepts a project whose next installation has a recent Wrangler: case %#",
   async (files) => expect(await add(project(files))).toContain("The changes are made"),
 );
@@ -145,6 +145,7 @@ test.each<[string, Files, AddFlags]>([
   ["RAFT is taken", { "wrangler.json": json({ env: { a: { services: [{ binding: "RAFT", service: "b" }] } } }) }, {}],
   ["the Free plan refuses", { "wrangler.json": json({ limits: { cpu_ms: 50 } }) }, { free: true }],
   ["this project has 3.114.4", withWrangler("^3.114.4"), {}],
+  ["needs Wrangler 4.63.0 or later, and this project has 4.62.0", withWrangler("4.62.0"), {}],
   ["this project has 4.9.0", withWrangler("4.9.0"), {}],
   [
     "this project has 4.20.0",
@@ -281,8 +282,8 @@ const withPool = (version: string, wrangler = "^4.123.0", settings = {}): Files 
 
 test.each([
   ["^0.5.2", true],
-  ["0.10.12", true],
-  ["~0.12.4", false],
+  ["0.12.9", true],
+  ["~0.12.10", false],
   ["latest", false],
 ])("the store is added with the vitest pool %s, and a newer one is named: %s", async (version, isNamed) => {
   const printed = await add(project(withPool(version)));

@@ -18,7 +18,7 @@ type Versions = Readonly<Record<string, { readonly version?: string }>>;
 
 const pool = "@cloudflare/vitest-pool-workers";
 /** The first version of the pool that has the runtime of the oldest supported Wrangler. */
-const oldestPool = "0.10.13";
+const oldestPool = "0.12.10";
 /**
  * The version of the pool to advise: the last one that works with vitest 2 and 3, and with their form of the
  * configuration.
@@ -27,7 +27,7 @@ const poolUpgrade = `${pool}@0.12`;
 
 /**
  * Throws if the project's Wrangler is older than this package's `peerDependencies` allow. The runtime of such a
- * Wrangler does not let a module import its Worker's `exports`, which `connect()` needs.
+ * Wrangler has no `Map.prototype.getOrInsert`.
  */
 export function requireWrangler(project: string): void {
   const oldestWrangler = readManifest(findPackage()).peerDependencies?.["wrangler"]?.replace(">=", "") ?? "";
