@@ -44,6 +44,6 @@ export const guards: Readonly<Record<string, Guard>> = {
     scenes,
     "any amount",
   ],
-  "own count of a route": ["client/adapters/hono", "used.get(count) ?? max", "max", scenes, "page views"],
+  "own count of a route": ["client/adapters/hono", "firstMax = used", "firstMax = new Map()", scenes, "page views"],
   "open only in an outage": ["client/adapters/hono", "isOutage(error) &&", "", scenes, "fails open"],
 };

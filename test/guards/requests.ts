@@ -5,7 +5,13 @@ import type { Guard } from "../support/guard-mutants.ts";
 const [keys, limits] = ["world/store/numbered-keys", "client/transport/platform-limits"];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "one series of keys": ["client/transport/numbered-keys", "allSeries.set(id, series)", "", keys, "each request"],
+  "one series of keys": [
+    "client/transport/numbered-keys",
+    "return allSeries.",
+    "return new Map().",
+    keys,
+    "each request",
+  ],
   "number outside the hash": ["store/service/access/guard", "runKey.exec(name)", "null", keys, "named token"],
   "lasting refusal": ["client/base/errors", "!isLasting", "true", limits, "refused retry"],
   "stream outlasts a quota": ["client/transport/resume", "hasBegun = true", "", limits, "has begun"],

@@ -33,7 +33,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "8 calls",
   ],
   "memory of searches": ["inquiries", "maxSearchLoad = 2", "maxSearchLoad = 99", "routing/inquiries", ""],
-  "one open status": ["node-client", "openCalls.get(member.id) ??", "", "routing/leader-search", "six calls"],
+  "one open status": ["node-client", "openCalls.getOr", "new Map().getOr", "routing/leader-search", "six calls"],
   "shared finding": ["retry-loop", "this.explain(finding)", "", "routing/leader-search", "the reason"],
   "limit of hops": ["leader-search", ">= target.members.length", ">= 999", "group/slow/cluster", "in circles"],
   "stranded node": [health, "strandedForMs = 10_000", "strandedForMs = 0", "health/node-health", ""],

@@ -37,7 +37,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     hot,
     "two calls",
   ],
-  "shared commits": [queue, "named.get(name) ?? ", "", hot, "two calls"],
+  "shared commits": [queue, "queue = named.", "queue = new Map().", hot, "two calls"],
   "own rights": ["../client", "server.token(), session", "session", hot, "different bindings"],
   "silent sender": [queue, "sinceMs > patienceMs", "sinceMs > 9000", hot, "sender's request"],
   "repeated round": [queue, "caller.sent = round", "caller.sent = undefined", hot, "sender's request"],

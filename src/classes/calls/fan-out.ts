@@ -63,9 +63,9 @@ export class FanOut {
   private readonly routes = new Map<string, Route>();
 
   add(namespace: object, group: Group): void {
-    const groups = this.groups.get(namespace) ?? new Set<Group>();
+    const groups = this.groups.getOrInsertComputed(namespace, () => new Set());
     if (!groups.has(group)) this.objects += 1;
-    this.groups.set(namespace, groups.add(group));
+    groups.add(group);
   }
 
   /**
@@ -77,8 +77,7 @@ export class FanOut {
     const namespace = target.env.RAFT_NODE;
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => {
       const key = `${options?.locationHint} ${name.slice(name.indexOf("/"))}`;
-      const route = this.routes.get(key) ?? new Route();
-      this.routes.set(key, route);
+      const route = this.routes.getOrInsertComputed(key, () => new Route());
       const stub = (): DurableObjectStub => namespace.getByName(name, options);
       const fetch = async (...args: [RequestInfo, RequestInit?]): Promise<Response> => {
         const signal = args[1]?.signal;

@@ -52,8 +52,7 @@ export function isIndexGroup(group: string): boolean {
 /** Returns null if no object is known by this id. @param target its `group` is the text of the id */
 export async function nameById(target: Target): Promise<string | null> {
   const [id, left] = [target.group, countdown(target)];
-  const known = knownNames.get(namespaceOf(target)) ?? new KnownData<string, string>(maxKnownIds);
-  knownNames.set(namespaceOf(target), known);
+  const known = knownNames.getOrInsertComputed(namespaceOf(target), () => new KnownData(maxKnownIds));
   // An object that has moved in with a unique id has that for its name, and needs no entry.
   const name = known.get(id) ?? (await ask(indexOf(left()), id)).name ?? (await ask(left(), id)).name;
   if (name !== null && name.length <= maxKnownLength) known.set(id, name);

@@ -73,8 +73,7 @@ export async function withName<Result>(target: Target, name: string, work: () =>
 
 /** Resolves once an object has its name. If its group is named by a hash, each isolate asks the nearest node once. */
 export async function ensureName(target: Target, name: string): Promise<void> {
-  const groups = namedGroups.get(namespaceOf(target)) ?? new BoundedMap<string, true>(maxNamedGroups);
-  namedGroups.set(namespaceOf(target), groups);
+  const groups = namedGroups.getOrInsertComputed(namespaceOf(target), () => new BoundedMap(maxNamedGroups));
   if (target.group === name || groups.has(target.group)) return;
   const status = returnedIn(await read(target, { method: backupStatusMethod, args: [] }, "stale")) as BackupStatus;
   if (status.name === null) await sendName(target, name);

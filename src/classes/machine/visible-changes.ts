@@ -32,8 +32,7 @@ export function visibleChanges(changes: readonly Change[], keys?: readonly strin
 }
 
 function indexOf(changes: readonly Change[]): Index {
-  const index = indexes.get(changes) ?? { length: 0, lastOfKey: new Map<string, number>(), ofAllKeys: [] };
-  indexes.set(changes, index);
+  const index = indexes.getOrInsertComputed(changes, () => ({ length: 0, lastOfKey: new Map(), ofAllKeys: [] }));
   const { put, remove, create, removeAll } = valueStatements;
   for (; index.length < changes.length; index.length += 1) {
     const { statement, bindings } = changes[index.length] as Change;

@@ -312,9 +312,7 @@ export function heldResult<Result>(promise: Promise<Result>): Promise<Result> {
 
 function standInFor(value: unknown): unknown {
   if (Object(value) !== value || standIns.has(value as object)) return value;
-  const found = knownStandIns.get(value as object) ?? standIn(() => value, value);
-  knownStandIns.set(value as object, found);
-  return found;
+  return knownStandIns.getOrInsertComputed(value as object, () => standIn(() => value, value));
 }
 
 /** @param known the value, if it exists already */

@@ -23,8 +23,7 @@ export function startTimer(
   const [gates, [callback, ...rest]] = [presentGates(), args];
   if (gates === undefined || typeof callback !== "function") return real(...args);
   const [instance, inContext, endWait] = [presentInstance(), keepContext(), gates.busy()];
-  const timers = pending.get(gates) ?? new Map<unknown, () => void>();
-  pending.set(gates, timers);
+  const timers = pending.getOrInsertComputed(gates, () => new Map());
   let [isDue, isCanceled] = [false, false];
   const release = (): void => {
     instance.cleanups.delete(stop);

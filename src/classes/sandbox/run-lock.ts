@@ -33,8 +33,7 @@ export class RunLock {
 
   constructor() {
     const memory = isolate.memory();
-    this.lock = locks.get(memory) ?? { holder: null, runs: 0 };
-    locks.set(memory, this.lock);
+    this.lock = locks.getOrInsert(memory, { holder: null, runs: 0 });
   }
 
   /** It polls, because the holder may be ended before it has woken anything. */

@@ -100,8 +100,7 @@ export function dropSections(call: object): void {
 }
 
 function waitFor(before: Promise<unknown>, call: object): Promise<void> {
-  const starts = waiting.get(call) ?? new Set();
-  waiting.set(call, starts);
+  const starts = waiting.getOrInsertComputed(call, () => new Set());
   return new Promise((resolve) => {
     const start = (): void => {
       starts.delete(start);

@@ -65,9 +65,8 @@ function gateHandler(gates: Gates, socket: WebSocket, name: string): void {
 export const addListener: Interceptor = (real, [type, listener, ...rest], socket: WebSocket) => {
   const gates = presentGates();
   if (gates === undefined || Object(listener) !== listener) return real(type, listener, ...rest);
-  const known = listeners.get(socket) ?? new WeakMap<Listener, Listener>();
-  const gated = known.get(listener as Listener) ?? inSegment(gates, socket, listener as Listener);
-  listeners.set(socket, known.set(listener as Listener, gated));
+  const known = listeners.getOrInsertComputed(socket, () => new WeakMap());
+  const gated = known.getOrInsertComputed(listener as Listener, () => inSegment(gates, socket, listener as Listener));
   return real(type, gated, ...rest);
 };
 
@@ -90,8 +89,7 @@ function inSegment(gates: Gates, socket: WebSocket, listener: Listener): Listene
 }
 
 function keep(gates: Gates, socket: WebSocket, event: MessageEvent): (() => Event | undefined) | null {
-  const inbox = inboxes.get(gates) ?? new SocketInbox<Event>();
-  inboxes.set(gates, inbox);
+  const inbox = inboxes.getOrInsertComputed(gates, () => new SocketInbox());
   return inbox.add(socket, event, sizeOf(event.data as string), (how) => accepted.get(socket)?.closeNow(how));
 }
 

@@ -119,8 +119,7 @@ export class ClientCalls {
       live.refuse(viewer, `A message must be JSON of at most ${maxMessageLength} characters.`);
       return Promise.resolve();
     }
-    const inbox: Inbox = this.inboxes.get(viewer) ?? { waiting: [], length: 0, done: null, hasFailed: false };
-    this.inboxes.set(viewer, inbox);
+    const inbox = this.inboxes.getOrInsert(viewer, { waiting: [], length: 0, done: null, hasFailed: false });
     if (inbox.hasFailed) return Promise.resolve();
     // A snapshot has replaced the state, and the answers to earlier messages are lost. The client sends all of them again.
     if ((this.busy.get(viewer.request.key) ?? live) !== live) {

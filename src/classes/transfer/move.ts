@@ -81,8 +81,9 @@ export async function moveTables<Class extends Replicated | Wrapped>(
 ): Promise<void> {
   if (!hasMoved(ctx) || ctx.storage.kv.get(untoldKey) !== undefined) {
     // A second copy would go on after the end of the first one, and undo what the replicated object has done since.
-    const moving = running.get(ctx) ?? move(ctx, namespace, name, env).finally(() => running.delete(ctx));
-    running.set(ctx, moving);
+    const moving = running.getOrInsertComputed(ctx, () =>
+      move(ctx, namespace, name, env).finally(() => running.delete(ctx)),
+    );
     await moving.catch(withMoveAdvice);
   }
   if (movedTo(ctx) !== name) throw new Error(`This object has already moved to ${JSON.stringify(movedTo(ctx))}.`);

@@ -82,8 +82,7 @@ export async function readBackupStatus(
 export function offerName(target: Target, name: string): void {
   if (bucketOf(target.env) === undefined || callerOf(target).isNode) return;
   const namespace = namespaceOf(target);
-  if (!named.has(namespace)) named.set(namespace, new BoundedMap(maxNamed));
-  const groups = named.get(namespace);
+  const groups = named.getOrInsertComputed(namespace, () => new BoundedMap(maxNamed));
   if (!groups || groups.has(target.group)) return;
   groups.set(target.group, true);
   const offer = async (): Promise<void> => {

@@ -77,9 +77,8 @@ const usedCounts = new WeakMap<object, Map<string, number>>();
  */
 function ownName(c: object, name: string, { max, windowMs, cost, sliding = false }: LimitOptions): string {
   if (cost === 0 || max === Infinity) return name;
-  const [used, count] = [usedCounts.get(c) ?? new Map<string, number>(), `${windowMs} ${sliding} ${name}`];
-  const firstMax = used.get(count) ?? max;
-  usedCounts.set(c, used.set(count, firstMax));
+  const used = usedCounts.getOrInsertComputed(c, () => new Map());
+  const firstMax = used.getOrInsert(`${windowMs} ${sliding} ${name}`, max);
   return `${firstMax}` === `${max}` ? name : `${name}#${max}`;
 }
 

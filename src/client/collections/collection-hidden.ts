@@ -85,8 +85,7 @@ export class HiddenFields {
     ) {
       // A deep comparison of two objects then has the result that it would have for their stored JSON.
       const mark = { stored: exactText(stored) };
-      const symbol = this.#symbols.get(name) ?? Symbol(name);
-      this.#symbols.set(name, symbol);
+      const symbol = this.#symbols.getOrInsertComputed(name, () => Symbol(name));
       this.#byMark.set(mark, field);
       this.#all.push(field);
       target[symbol] = mark;

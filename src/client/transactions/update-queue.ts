@@ -85,9 +85,8 @@ class Queue {
 /** Returns the result of the step once it is committed. The step runs again after a conflict. */
 export async function inQueue(update: Update, sharing: Sharing): Promise<unknown> {
   const [route, name] = [canWakeOtherRequests() ? sharing.route : {}, `${sharing.settings} ${update.id}`];
-  const named = queues.get(route) ?? new Map<string, Queue>();
-  const queue = named.get(name) ?? new Queue();
-  queues.set(route, named.set(name, queue));
+  const named = queues.getOrInsertComputed(route, () => new Map());
+  const queue = named.getOrInsertComputed(name, () => new Queue());
   if (named.size > maxQueues) named.delete(named.keys().next().value ?? "");
   queue.size += 1;
   try {

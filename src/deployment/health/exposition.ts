@@ -40,8 +40,7 @@ export function mergeExpositions(texts: readonly string[]): string {
     const base = sample?.replace(suffix, "") ?? "";
     const name = described ?? (families.has(base) ? base : sample);
     if (name === undefined) continue;
-    const family: Family = families.get(name) ?? { comments: new Map(), samples: [] };
-    families.set(name, family);
+    const family = families.getOrInsertComputed(name, () => ({ comments: new Map(), samples: [] }));
     if (described === undefined) family.samples.push(line);
     else if (!family.comments.has(kind)) family.comments.set(kind, line);
   }

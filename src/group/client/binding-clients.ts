@@ -21,9 +21,7 @@ export function namespaceOf({ env }: Target): DurableObjectNamespace {
 
 export function clientOf(target: Target): ClusterClient {
   const namespace = namespaceOf(target);
-  const known = clients.get(namespace) ?? new ClusterClient();
-  clients.set(namespace, known);
-  return known;
+  return clients.getOrInsertComputed(namespace, () => new ClusterClient());
 }
 
 /** Whether this isolate has called a group of this binding. */

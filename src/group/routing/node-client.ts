@@ -340,9 +340,9 @@ export class NodeClient {
   }
 
   callUnlessOpen(member: MemberSpecification, call: NodeCall, openCalls: OpenCalls): Promise<CallResult> {
-    const sent = openCalls.get(member.id) ?? this.call(member, call).finally(() => openCalls.delete(member.id));
-    openCalls.set(member.id, sent);
-    return sent;
+    return openCalls.getOrInsertComputed(member.id, () =>
+      this.call(member, call).finally(() => openCalls.delete(member.id)),
+    );
   }
 
   callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {

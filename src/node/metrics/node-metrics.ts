@@ -128,8 +128,7 @@ export class NodeMetrics {
   }
 
   observe(name: keyof typeof histograms, value: number): void {
-    const histogram = this.histograms.get(name) ?? { counts: [], sum: 0 };
-    this.histograms.set(name, histogram);
+    const histogram = this.histograms.getOrInsertComputed(name, () => ({ counts: [], sum: 0 }));
     histogram.sum += value;
     const bucket = histograms[name][1].findLastIndex((bound) => bound < value) + 1;
     histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;

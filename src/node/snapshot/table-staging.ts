@@ -110,8 +110,7 @@ export class TableStaging {
   /** Throws a `ForeignPageError` for a table that is not among the given ones, or has other columns than the original. */
   check({ table, columns }: RowBlock, tables: readonly string[]): void {
     if (!tables.includes(table)) throw new ForeignPageError(`this node has no table ${table}`);
-    const shape = this.shapes.get(table) ?? readShape(this.sql, table);
-    this.shapes.set(table, shape);
+    const shape = this.shapes.getOrInsertComputed(table, () => readShape(this.sql, table));
     // Other code may have created the sender's table without rowids. The order depends on whether a column was added later.
     const known = shape.columns.slice(Number(shape.hasHiddenKey && columns.length < shape.columns.length));
     if (columns.length !== known.length || !known.every((name) => columns.includes(name))) {

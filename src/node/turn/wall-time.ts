@@ -30,9 +30,7 @@ const timeoutMs = 10_000;
 const parsed = new WeakMap<Configuration, readonly Lag[]>();
 
 function lagsOf(configuration: Configuration): readonly Lag[] {
-  const lags = parsed.get(configuration) ?? (repairStateOf(configuration) as StoredLags).lags ?? [];
-  parsed.set(configuration, lags);
-  return lags;
+  return parsed.getOrInsertComputed(configuration, () => (repairStateOf(configuration) as StoredLags).lags ?? []);
 }
 
 /** What the wall clock showed at a cluster time. */

@@ -65,9 +65,7 @@ async function isListed(
 const byClient = new WeakMap<Reader, KnownGroups>();
 
 export function knownGroupsOf(cluster: Reader): KnownGroups {
-  const known = byClient.get(cluster) ?? new KnownGroups(cluster);
-  byClient.set(cluster, known);
-  return known;
+  return byClient.getOrInsertComputed(cluster, () => new KnownGroups(cluster));
 }
 
 class KnownGroups {

@@ -186,9 +186,7 @@ export class MemoryBudget {
 
   /** For `Share` only. */
   pool(use: MemoryUse): Pool {
-    let pool = this.pools.get(use);
-    if (pool === undefined) this.pools.set(use, (pool = new Pool(poolRules[use], this.limitBytes)));
-    return pool;
+    return this.pools.getOrInsertComputed(use, () => new Pool(poolRules[use], this.limitBytes));
   }
 
   /** For `Share` only. */

@@ -27,9 +27,7 @@ export function partitionOf<Call, Answer>(
   const parts = new Map<string, Operation<Call, Answer>[]>();
   for (const operation of operations) {
     const root = keys.find(keysOf(operation.call)[0] ?? "");
-    const part = parts.get(root);
-    if (part === undefined) parts.set(root, [operation]);
-    else part.push(operation);
+    parts.getOrInsert(root, []).push(operation);
   }
   return [...parts].map(([root, part]) => ({ keys: keys.membersOf(root), operations: part }));
 }

@@ -34,7 +34,7 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
     if (item === null || keeps === undefined || item.lease === noLease) return;
     leased.set(withoutValue(item), entry);
     if (item.modRevision === entry.revision) return;
-    rewritten.set(item.lease, [...(rewritten.get(item.lease) ?? []), entry]);
+    rewritten.getOrInsert(item.lease, []).push(entry);
   });
   // An id can be chosen again after its lease has ended. If the lease was granted after the entry was written, it is
   // another lease, and nothing is kept.

@@ -107,9 +107,7 @@ export class DraftView implements KeyView {
    */
   private countBelow(range: KeyRange): number {
     const name = JSON.stringify([range.from, range.to]);
-    const count = this.counts.get(name) ?? this.usages.count(range);
-    this.counts.set(name, count);
-    return count;
+    return this.counts.getOrInsertComputed(name, () => this.usages.count(range));
   }
 
   private *scanKept(range: KeyRange, reverse: boolean): Generator<KeyState, void> {

@@ -181,8 +181,7 @@ export class TxnWork {
     const counts = new Map<string, number>();
     for (const range of ranges) {
       const name = JSON.stringify(range);
-      const count = counts.get(name) ?? index.countKnown(range, most + 1);
-      counts.set(name, count);
+      const count = counts.getOrInsertComputed(name, () => index.countKnown(range, most + 1));
       yield count / countedPerKey;
     }
   }

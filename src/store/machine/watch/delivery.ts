@@ -82,9 +82,7 @@ export class WatcherGroups {
       if (!request.noPut) this.ofRanges.puts.add(group);
       if (!request.noDelete) this.ofRanges.deletes.add(group);
     } else {
-      const ofKey = this.ofKeys.get(range.from);
-      if (ofKey === undefined) this.ofKeys.set(range.from, new Set([group]));
-      else ofKey.add(group);
+      this.ofKeys.getOrInsertComputed(range.from, () => new Set()).add(group);
     }
     return group;
   }

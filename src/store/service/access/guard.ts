@@ -332,7 +332,7 @@ function permitOperation(access: Access, operation: Operation, leases: UsedLease
       return permitWrite(access, oneKey(operation.key));
     case "put":
       if (operation.lease !== noLease) {
-        leases.set(operation.lease, [...(leases.get(operation.lease) ?? []), operation.key]);
+        leases.getOrInsert(operation.lease, []).push(operation.key);
       }
       if (operation.previous !== "none") permitRead(access, oneKey(operation.key));
       return permitWrite(access, oneKey(operation.key));

@@ -13,10 +13,7 @@ export type Ranges = readonly KeyRange[];
  */
 function oncePerRanges<Result>(derive: (ranges: Ranges) => Result): (ranges: Ranges) => Result {
   const results = new WeakMap<Ranges, Result>();
-  return (ranges) => {
-    if (!results.has(ranges)) results.set(ranges, derive(ranges));
-    return results.get(ranges) as Result;
-  };
+  return (ranges) => results.getOrInsertComputed(ranges, derive);
 }
 
 /** Sorts the ranges, and merges those that overlap or touch. */

@@ -156,8 +156,8 @@ async function readLifetimes(
     // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
     if (!terms.isOwn && copy.revision === 0) return { lease };
     if (terms.isOwn) return { ttlMs: leftMsAt(terms, timeMs), expiresAtMs: terms.expiresAtMs };
-    if (!joins.has(lease)) joins.set(lease, mayJoin(store(), item));
-    return (await joins.get(lease)) === true ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
+    const joining = joins.getOrInsertComputed(lease, () => mayJoin(store(), item));
+    return (await joining) ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
   };
   return await mapInLanes(items, lifetimeOf);
 }

@@ -253,8 +253,7 @@ class SharedWatch implements PooledWatch {
   async lastEventUpTo([first, last]: readonly [number, number], round: SearchRound): Promise<number> {
     const { feed, searches } = this.use;
     if (feed.has(this.member)) {
-      const search = searches.get(round) ?? this.reach(last, round);
-      searches.set(round, search);
+      const search = searches.getOrInsertComputed(round, () => this.reach(last, round));
       if ((await search) && feed.has(this.member)) return Math.min(this.member.lastRevision, last);
     }
     return await this.pool.search(this.options, [first, last], round);

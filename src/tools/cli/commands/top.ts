@@ -62,8 +62,7 @@ async function readMetrics({ connection }: Context): Promise<Reading> {
   for (const [, name = "", labels = "", value = ""] of text.matchAll(/^durable_raft_(\w+)\{([^}]*)\} (\S+)$/gm)) {
     const node = /\bnode="([^"]*)"/.exec(labels)?.[1] ?? "";
     const role = /\brole="([^"]*)"/.exec(labels)?.[1];
-    const samples = nodes.get(node) ?? new Map<string, number>();
-    nodes.set(node, samples);
+    const samples = nodes.getOrInsertComputed(node, () => new Map());
     const metric = role === undefined ? name : `${name} ${role}`;
     samples.set(metric, (samples.get(metric) ?? 0) + Number(value));
   }

@@ -66,8 +66,7 @@ export class Waiters {
     // Without a lease, the store chooses the waiter's key and grants it a lease, so this call can't be withdrawn.
     if (lease === "0") return await this.inSlot(client, caller, request, () => send(signal));
     const id = `${name} ${lease}`;
-    const waiter = this.waiters.get(id) ?? { name, lease, calls: 0, withdrawals: 0 };
-    this.waiters.set(id, waiter);
+    const waiter = this.waiters.getOrInsertComputed(id, () => ({ name, lease, calls: 0, withdrawals: 0 }));
     waiter.calls += 1;
     const ended = new AbortController();
     let [isSent, isPending] = [false, false];

@@ -24,8 +24,7 @@ export function readMetrics(text: string, atMs: number): Reading {
   for (const [, name = "", node = "", value] of text.matchAll(
     /^durable_raft_(\w+)\{(?:[^}]*,)?node="([^"]*)"[^}]*\} (\S+)$/gm,
   )) {
-    const samples = nodes.get(node) ?? new Map<string, number>();
-    nodes.set(node, samples);
+    const samples = nodes.getOrInsertComputed(node, () => new Map());
     samples.set(name, (samples.get(name) ?? 0) + Number(value));
   }
   return { atMs, nodes };

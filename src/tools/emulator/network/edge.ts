@@ -82,8 +82,7 @@ export function separateIsolates(): void {
     const context = contexts.getStore();
     if (!(context instanceof RequestContext) || standIns.has(shared)) return call(shared);
     const { clients } = context.isolate;
-    const own = clients.get(shared) ?? new ClusterClient();
-    clients.set(shared, own);
+    const own = clients.getOrInsertComputed(shared, () => new ClusterClient());
     standIns.add(own);
     return call(own);
   });
@@ -144,9 +143,7 @@ function isolateFor(region: Region, name: string | null, env: Env, own?: OwnWork
     if (endsAtMs <= nowMs) running.delete(key);
   }
   const key = `${region} ${name === null ? Math.floor(Math.random() * isolates.perRegion.value) : `named ${name}`}`;
-  const isolate = running.get(key) ?? startIsolate(region, env, nowMs, own);
-  running.set(key, isolate);
-  return isolate;
+  return running.getOrInsertComputed(key, () => startIsolate(region, env, nowMs, own));
 }
 
 function startIsolate(region: Region, env: Env, nowMs: number, own?: OwnWorker): Isolate {

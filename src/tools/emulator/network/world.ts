@@ -62,9 +62,8 @@ class World {
    * Without a hint, the object is created in its caller's region, `near`.
    */
   place(object: string, hint: unknown, near: Region): Site {
-    const site = this.objects.get(object) ?? { region: isRegion(hint) ? hint : near, durableAtMs: 0 };
+    const site = this.objects.getOrInsert(object, { region: isRegion(hint) ? hint : near, durableAtMs: 0 });
     if (isRegion(hint) && this.unconfirmed.delete(object)) site.region = hint;
-    this.objects.set(object, site);
     return site;
   }
 

@@ -39,11 +39,9 @@ export class Elections {
 
   /** Records a vote that has left its node. */
   voted(node: NodeId, term: number, candidate: NodeId, storage: object): void {
-    const votes = this.votes.get(storage) ?? new Map<number, NodeId>();
-    this.votes.set(storage, votes);
-    const known = votes.get(term) ?? candidate;
+    const votes = this.votes.getOrInsertComputed(storage, () => new Map());
+    const known = votes.getOrInsert(term, candidate);
     demand(known === candidate, "one vote a term", () => `${node} in term ${term} voted for ${known} and ${candidate}`);
-    votes.set(term, candidate);
   }
 
   get elected(): number {

@@ -95,8 +95,7 @@ export class InvariantChecker {
   }
 
   private castVote(voter: NodeId, term: number, candidate: NodeId): void {
-    const storage = this.storages.get(voter) ?? {};
-    this.storages.set(voter, storage);
+    const storage = this.storages.getOrInsert(voter, {});
     this.check(() => this.elections.voted(voter, term, candidate, storage));
   }
 

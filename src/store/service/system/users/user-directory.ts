@@ -91,7 +91,7 @@ export class UserDirectory extends RecordCache<FoundUsers> {
     if (known !== undefined) return known;
     if (this.rights.bytes > maxRightsBytes) this.rights = { bytes: 0, byRecord: new WeakMap() };
     const [{ byRecord }, built] = [this.rights, rightsOfRoles(roles, record)];
-    byRecord.set(record, (byRecord.get(record) ?? new Map<string, KeyRights>()).set(key, built));
+    byRecord.getOrInsertComputed(record, () => new Map()).set(key, built);
     this.rights.bytes += built.memory.bytes;
     return built;
   }
