@@ -1,6 +1,5 @@
 /** A state machine of any size, and a Worker that backs it up with the lines of docs/raft/state-machines.md. */
 
-import { encodeHex } from "../../src/support/bytes/hex.ts";
 import { sha256 } from "../../src/support/bytes/digest.ts";
 import {
   allTables,
@@ -57,9 +56,7 @@ async function run(step: string, env: Env & { readonly RAFT_BACKUPS: R2Bucket })
   const slice = async (after = 0) => JSON.parse(decoder.decode(await group.query(`${after}`))) as Item[];
   const content = { digest: "", counts: [] as number[] };
   for (let items = await slice(); items.length > 0; items = await slice(items.at(-1)?.id)) {
-    content.digest = encodeHex(
-      await sha256(content.digest + items.map(({ id, picture }) => `${id} ${picture}`).join()),
-    );
+    content.digest = (await sha256(content.digest + items.map(({ id, picture }) => `${id} ${picture}`).join())).toHex();
     content.counts.push(...items.map(({ count }) => count).filter((count) => count > 0));
   }
   return content;

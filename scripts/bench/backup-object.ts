@@ -1,6 +1,5 @@
 /** A replicated object of any size, and a Worker that backs it up with the lines of docs/replicate/operations.md. */
 
-import { encodeHex } from "../../src/support/bytes/hex.ts";
 import { sha256 } from "../../src/support/bytes/digest.ts";
 import { Replicated, replicas } from "../../src/index.ts";
 
@@ -52,9 +51,7 @@ async function run(step: string, env: Environment): Promise<unknown> {
   if (step !== "content") return null;
   const content = { digest: "", counts: [] as number[] };
   for (let items = await cart.slice(0); items.length > 0; items = await cart.slice(items.at(-1)?.id ?? 0)) {
-    content.digest = encodeHex(
-      await sha256(content.digest + items.map(({ id, picture }) => `${id} ${picture}`).join()),
-    );
+    content.digest = (await sha256(content.digest + items.map(({ id, picture }) => `${id} ${picture}`).join())).toHex();
     content.counts.push(...items.map(({ count }) => count).filter((count) => count > 0));
   }
   return content;

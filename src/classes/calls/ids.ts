@@ -7,7 +7,6 @@
  * both its identity and its name as marks, because the name of its group can be a hash.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { plainGroupOf } from "./object-names.ts";
 import { deleteMarks, marksAfter, writeMark } from "../base/marks.ts";
@@ -93,7 +92,7 @@ export function storeIdentity(sql: Sql, identity: Identity): void {
 }
 
 export function uniqueName(): string {
-  return [13, 13].map((bytes) => encodeHex(crypto.getRandomValues(new Uint8Array(bytes)))).join(uniqueDigits);
+  return [13, 13].map((bytes) => crypto.getRandomValues(new Uint8Array(bytes)).toHex()).join(uniqueDigits);
 }
 
 /** Throws an error for a text by which no object can be found. */

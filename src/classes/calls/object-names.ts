@@ -5,7 +5,6 @@
  * hashed.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { isIdentifier } from "../../support/settings/env.ts";
 import { ownText } from "../../support/memory/own-text.ts";
@@ -31,7 +30,7 @@ const rehearsalPrefix = prefix + "f".repeat(24);
 
 /** Returns the temporary group in which the restores of this group are tried first. */
 export async function rehearsalGroupOf(group: string): Promise<string> {
-  return rehearsalPrefix + encodeHex((await sha256(group)).subarray(0, 16));
+  return rehearsalPrefix + (await sha256(group)).subarray(0, 16).toHex();
 }
 
 export function isRehearsalGroup(group: string): boolean {
@@ -40,5 +39,5 @@ export function isRehearsalGroup(group: string): boolean {
 
 export async function groupOf(name: string): Promise<string> {
   // JSON keeps texts apart that UTF-8 would not.
-  return plainGroupOf(name) ?? prefix + encodeHex((await sha256(JSON.stringify(name))).subarray(0, 28));
+  return plainGroupOf(name) ?? prefix + (await sha256(JSON.stringify(name))).subarray(0, 28).toHex();
 }

@@ -6,7 +6,6 @@
  * calls of its own, whose names begin with `#`.
  */
 
-import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { type KeyTags, tagBytes } from "../../group/client/call-keys.ts";
@@ -74,7 +73,7 @@ export interface WriteCall extends Call {
 
 /** The name of a call in the tables, by its id. */
 export function nameOfCall(id: Uint8Array): string {
-  return encodeHex(id);
+  return id.toHex();
 }
 
 export type Command =
@@ -115,7 +114,7 @@ export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["ar
 export function encodeCall({ method, args, mustHaveMoved, key }: Sent<Call>): Uint8Array<ArrayBuffer> {
   if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
   const values = args instanceof Uint8Array ? args : encodeValue(args, `The arguments of ${method}() contain`);
-  const keyed = key === undefined ? method : `${keyPrefix}${encodeHex(key.id)}${encodeHex(key.fingerprint)} ${method}`;
+  const keyed = key === undefined ? method : `${keyPrefix}${key.id.toHex()}${key.fingerprint.toHex()} ${method}`;
   const name = mustHaveMoved === true ? movedPrefix + keyed : keyed;
   return new ByteWriter(values.length + 32).u8(formatVersion).text(name).raw(values).finish();
 }
@@ -260,7 +259,7 @@ function readMethod(reader: ByteReader): Omit<Call, "args"> {
   return {
     method: name.slice(prefix.length),
     ...(mustHaveMoved && { mustHaveMoved }),
-    ...(id !== undefined && { key: { id: decodeHex(id), fingerprint: decodeHex(fingerprint) } }),
+    ...(id !== undefined && { key: { id: Uint8Array.fromHex(id), fingerprint: Uint8Array.fromHex(fingerprint) } }),
   };
 }
 

@@ -5,7 +5,6 @@
  * up at once.
  */
 
-import { decodeHex } from "../../support/bytes/hex.ts";
 import { isClosedObjectError } from "../../group/base/maintenance.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory/memory.ts";
@@ -198,7 +197,7 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
 
 /** The bytes of a UUID. */
 function bytesOf(id: string): Uint8Array {
-  return decodeHex(id.replaceAll("-", ""));
+  return Uint8Array.fromHex(id.replaceAll("-", ""));
 }
 
 function bindingOf(env: object, name: string): unknown {

@@ -5,7 +5,6 @@
  * since.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { nextEvent } from "../../support/platform/observed.ts";
 import { TableCopy } from "../transfer/table-copy.ts";
@@ -21,5 +20,5 @@ export async function digestOfData(ctx: DurableObjectState): Promise<string> {
     () => nextEvent(ctx),
   );
   await copy.update();
-  return encodeHex(await sha256(copy.digests.join()));
+  return (await sha256(copy.digests.join())).toHex();
 }

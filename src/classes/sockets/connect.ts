@@ -6,7 +6,6 @@
  * serves the connection.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
@@ -101,5 +100,5 @@ function shownOf(present: unknown, data: unknown): string | null {
  * client.
  */
 async function publicId(key: string): Promise<string> {
-  return encodeHex((await sha256(`id:${key}`)).subarray(0, 8));
+  return (await sha256(`id:${key}`)).subarray(0, 8).toHex();
 }

@@ -2,7 +2,6 @@
 
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { digestBytes, exportFormats, ExportInput, maxPieceBytes } from "../../group/backups/export-frames.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { decodeValue } from "../codec/values.ts";
@@ -34,7 +33,7 @@ export async function* readExportPages<Page>(
       const content = await input.takeUpTo(maxPieceBytes);
       if (!equalBytes(digest, await sha256(content))) throw incomplete();
       const { pages, ...header } = decodeValue(content) as Omit<ExportHeader, "id"> & { pages: readonly Page[] };
-      onHeader({ id: encodeHex(digest), ...header });
+      onHeader({ id: digest.toHex(), ...header });
       yield* ordered(pages);
     } else if (format === exportFormats.framed) {
       const frames = input.frames();

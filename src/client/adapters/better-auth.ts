@@ -1,6 +1,5 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { checked } from "../base/arguments.ts";
 import { textOf } from "../base/bytes.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../index.ts";
@@ -39,7 +38,7 @@ async function keyOf(prefix: string, name: string): Promise<string> {
   if (isValid && !name.startsWith(hashed)) return prefix + name;
   // JSON distinguishes unpaired surrogates, and UTF-8 does not.
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", encoder.encode(JSON.stringify(name))));
-  return prefix + hashed + encodeHex(digest);
+  return prefix + hashed + digest.toHex();
 }
 
 /**

@@ -5,7 +5,6 @@
  * identify each key by its `KeyId`.
  */
 
-import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { checkArguments } from "./arguments.ts";
 import { bytesOf } from "./bytes.ts";
 import type { Bytes, ListOptions } from "./types.ts";
@@ -21,11 +20,11 @@ export const endOfKeys = "g";
 
 export function idOf(key: Bytes): KeyId {
   checkArguments({ key });
-  return encodeHex(bytesOf(key) ?? []);
+  return bytesOf(key)?.toHex() ?? "";
 }
 
 export function keyOf(id: KeyId): Uint8Array {
-  return decodeHex(id);
+  return Uint8Array.fromHex(id);
 }
 
 /** The keys with the prefix that lie between the bounds. */
@@ -36,7 +35,10 @@ export function rangeOf({
 }: Pick<ListOptions, "prefix" | "start" | "end">): KeyRange {
   const bytes = keyOf(idOf(prefix));
   const last = bytes.findLastIndex((byte) => byte < 255);
-  const afterPrefix = encodeHex(bytes.slice(0, last + 1).map((byte, at) => (at === last ? byte + 1 : byte)));
+  const afterPrefix = bytes
+    .slice(0, last + 1)
+    .map((byte, at) => (at === last ? byte + 1 : byte))
+    .toHex();
   const [, from = ""] = [idOf(prefix), idOf(start) || "00"].toSorted();
   const [to = ""] = [afterPrefix || endOfKeys, idOf(end) || endOfKeys].toSorted();
   return [from, to];

@@ -1,6 +1,5 @@
 /** Fits the name of a rate limit into a URL and a key, by one rule for this client and the server. */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { textOf, utf8 } from "./bytes.ts";
 
 /**
@@ -13,5 +12,5 @@ export async function fittedName(name: string): Promise<string> {
   // A character that was cut, or half of a surrogate pair, becomes U+FFFD.
   const validUpTo = (end: number): string => textOf(bytes.subarray(0, end)).replace(/\uFFFD.*/s, "");
   if (validUpTo(256) === name && !/^\.\.?$/.test(name)) return name;
-  return `${validUpTo(223)}~${encodeHex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes.slice()), 0, 16))}`;
+  return `${validUpTo(223)}~${new Uint8Array(await crypto.subtle.digest("SHA-256", bytes.slice()), 0, 16).toHex()}`;
 }

@@ -5,8 +5,6 @@
  * (`same-world.ts`). The code can use the results as secrets, so the generator is a cipher.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
-
 /** The ChaCha20 generator (RFC 8439, section 2.3). Its known outputs do not reveal its other outputs. */
 export class Chance {
   private readonly state = new Uint32Array(16);
@@ -42,7 +40,7 @@ export class Chance {
     // Version 4 (RFC 9562, section 5.4).
     bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
     bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
-    const digits = encodeHex(bytes);
+    const digits = bytes.toHex();
     const part = (from: number, to: number): string => digits.slice(from, to);
     return `${part(0, 8)}-${part(8, 12)}-${part(12, 16)}-${part(16, 20)}-${part(20, 32)}`;
   }

@@ -2,7 +2,6 @@
 
 import { decodeBase64Url, encodeBase64Url } from "../../support/bytes/base64.ts";
 import { Checksum } from "../../support/bytes/checksum.ts";
-import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { encodeText, unlessMalformed } from "../../support/bytes/records.ts";
 import type { Cell, RowFilter, RowsPage, RowsRequest } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
@@ -90,7 +89,7 @@ function planFor(table: ShownTable, { column: title, operator, value: text }: Ro
 function parseValue(text: string, isText: boolean): Exact {
   if (text === "NULL") return null;
   if (/^'(?:[^']|'')*'$/.test(text)) return text.slice(1, -1).replaceAll("''", "'");
-  if (/^x'(?:[\da-f]{2})*'$/i.test(text)) return decodeHex(text.slice(2, -1));
+  if (/^x'(?:[\da-f]{2})*'$/i.test(text)) return Uint8Array.fromHex(text.slice(2, -1));
   if (isText || !/^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/i.test(text)) return text;
   return /^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? BigInt(text) : Number(text);
 }
@@ -113,9 +112,9 @@ function cellOf(marked: Exact): Cell {
   const [head, bytes] = [String.fromCharCode(...all.subarray(0, space)), all.subarray(space + 1)];
   const size = Number(head.slice(1));
   const cut = size > bytes.length && { size_bytes: size };
-  if (head.startsWith("b")) return { type: "blob", text: encodeHex(bytes), ...cut };
+  if (head.startsWith("b")) return { type: "blob", text: bytes.toHex(), ...cut };
   const text = textOf(bytes, cut !== false);
-  if (text === undefined) return { type: "raw_text", text: encodeHex(bytes), ...cut };
+  if (text === undefined) return { type: "raw_text", text: bytes.toHex(), ...cut };
   if (head.startsWith("i")) return Number.isSafeInteger(Number(text)) ? Number(text) : { type: "integer", text };
   return cut === false ? text : { type: "text", text, ...cut };
 }

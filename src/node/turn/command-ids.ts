@@ -9,7 +9,6 @@
 
 import { encodeBase64 } from "../../support/bytes/base64.ts";
 import { equalBytes } from "../../support/bytes/compare.ts";
-import { decodeHex } from "../../support/bytes/hex.ts";
 import { concatenate } from "../../support/bytes/records.ts";
 import type { CallOutcome } from "../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
@@ -32,7 +31,7 @@ const maxSearch = { entries: 8192, bytes: 4 * 1024 * 1024 } as const;
 
 /** @param request a random UUID */
 export function withId(command: Uint8Array, request: string): Uint8Array {
-  const id = decodeHex(request.replaceAll("-", "")).subarray(0, commandIdBytes - mark.length);
+  const id = Uint8Array.fromHex(request.replaceAll("-", "")).subarray(0, commandIdBytes - mark.length);
   return concatenate([command, id, mark]);
 }
 

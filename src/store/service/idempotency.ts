@@ -9,7 +9,6 @@
  * even if it had no effect, because a second run would come after the later lines.
  */
 
-import { encodeHex } from "../../support/bytes/hex.ts";
 import { sha256 } from "../../support/bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../model/command-codec.ts";
 import type { Command, CommandBody, CommandResult, TxnOperation } from "../model/model.ts";
@@ -70,7 +69,7 @@ export async function fingerprintOf(body: CommandBody): Promise<Uint8Array> {
 
 /** A name that all requests with this key share. */
 export async function nameOfWrite(once: IdempotencyKey): Promise<string> {
-  return encodeHex((await sha256(`${once.session}\n${once.key}`)).subarray(0, 16));
+  return (await sha256(`${once.session}\n${once.key}`)).subarray(0, 16).toHex();
 }
 
 /** The key under which the store remembers a read that belongs to a request. */

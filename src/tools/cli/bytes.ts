@@ -1,7 +1,6 @@
 /** Reads and writes bytes as text, hexadecimal digits or base64. */
 
 import { decodeBase64, encodeBase64 } from "../../support/bytes/base64.ts";
-import { decodeHex, encodeHex } from "../../support/bytes/hex.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 export type Notation = "text" | "hex" | "base64";
@@ -27,7 +26,8 @@ const hexPairs = /^(?:[\da-f]{2})*$/i;
 export function toBytes(given: string, notation: Notation = "text"): Uint8Array {
   if (notation === "text") return Buffer.from(given, "utf8");
   const compact = given.replaceAll(/\s/g, "");
-  const bytes = notation === "base64" ? decodeBase64(compact) : hexPairs.test(compact) ? decodeHex(compact) : undefined;
+  const bytes =
+    notation === "base64" ? decodeBase64(compact) : hexPairs.test(compact) ? Uint8Array.fromHex(compact) : undefined;
   if (bytes !== undefined) return bytes;
   const example = notation === "hex" ? "6b6579" : "a2V5";
   throw new CliError(`${JSON.stringify(given)} is not ${notation}, such as ${example}.`, exitCode.usage);
@@ -40,7 +40,7 @@ export function toKey(given: string, notation: Notation): Uint8Array {
 }
 
 export function fromBytes(bytes: Uint8Array, notation: Exclude<Notation, "text">): string {
-  return notation === "hex" ? encodeHex(bytes) : encodeBase64(bytes);
+  return notation === "hex" ? bytes.toHex() : encodeBase64(bytes);
 }
 
 /** The fields of a key or value in the JSON of the HTTP API. */

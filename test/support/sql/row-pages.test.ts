@@ -1,7 +1,6 @@
 /** Tests that the pages of any table, with any filter, have exactly the rows that SQL selects, and stay within their bounds. */
 
 import { expect, test } from "vitest";
-import { decodeHex, encodeHex } from "../../../src/support/bytes/hex.ts";
 import { type Cell, operators, type RowFilter, type RowsPage } from "../../../src/node/protocol/tables.ts";
 import { readRowsPage } from "../../../src/node/tables/row-pages.ts";
 import { listTables } from "../../../src/node/tables/shown-tables.ts";
@@ -27,7 +26,7 @@ function pagesOf(sql: Sql, table: string, filter?: RowFilter, limit = 100, value
   return pages;
 }
 
-const hexOf = (text: string): string => encodeHex(new TextEncoder().encode(text)).toUpperCase();
+const hexOf = (text: string): string => new TextEncoder().encode(text).toHex().toUpperCase();
 
 /** The form of `exactly`, in which a whole real and an integer are alike, as they are in JSON. */
 function exactCell(cell: Cell): string {
@@ -39,7 +38,7 @@ function exactCell(cell: Cell): string {
 
 function expectedCell(value: unknown): string {
   const [, digits] = /^integer(.*)/.exec(String(value)) ?? [];
-  return digits === undefined ? String(value) : new TextDecoder().decode(decodeHex(digits));
+  return digits === undefined ? String(value) : new TextDecoder().decode(Uint8Array.fromHex(digits));
 }
 
 /** Fails for a statement that sorts, or that reads an index from its start although it has a position in it. */

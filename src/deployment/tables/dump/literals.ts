@@ -1,6 +1,5 @@
 /** Writes SQLite's values as SQL on one line, from which any version of SQLite reads the same bits. */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { encodeText } from "../../../support/bytes/records.ts";
 import { type Exact, RawText } from "../../../support/sql/exact.ts";
 import { literal } from "../../../support/sql/table-shape.ts";
@@ -16,7 +15,7 @@ export function literalOf(value: Exact, isInteger: boolean): string {
   if (typeof value === "bigint") return String(value);
   if (typeof value === "number") return isInteger && Number.isSafeInteger(value) ? String(value) : realOf(value);
   if (typeof value === "string") return textOf(value);
-  return value instanceof RawText ? castToText(value.bytes) : `x'${encodeHex(new Uint8Array(value))}'`;
+  return value instanceof RawText ? castToText(value.bytes) : `x'${new Uint8Array(value).toHex()}'`;
 }
 
 /** Returns a line of SQL that has no effect. */
@@ -33,7 +32,7 @@ function textOf(text: string): string {
 }
 
 function castToText(bytes: Uint8Array): string {
-  return `CAST(x'${encodeHex(bytes)}' AS TEXT)`;
+  return `CAST(x'${bytes.toHex()}' AS TEXT)`;
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Makes the values of `storage.put` readable, which an object stores in the library's own encoding. */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { jsonUpTo, maxJsonLength } from "../../../classes/codec/bounded-json.ts";
 import { decodeValue } from "../../../classes/codec/values.ts";
 
@@ -17,8 +16,8 @@ export function storedJson(bytes: Uint8Array, maxLength = maxJsonLength): string
 function readable(item: unknown): unknown {
   if (item === undefined) return null;
   if (item instanceof Map || item instanceof Set) return [...item];
-  if (item instanceof ArrayBuffer) return encodeHex(new Uint8Array(item));
-  if (ArrayBuffer.isView(item)) return encodeHex(new Uint8Array(item.buffer, item.byteOffset, item.byteLength));
+  if (item instanceof ArrayBuffer) return new Uint8Array(item).toHex();
+  if (ArrayBuffer.isView(item)) return new Uint8Array(item.buffer, item.byteOffset, item.byteLength).toHex();
   const isSpecial = typeof item === "bigint" || (typeof item === "number" && !Number.isFinite(item));
   return isSpecial || item instanceof RegExp || item instanceof Error ? String(item) : item;
 }

@@ -11,7 +11,6 @@
  * A line is a command of a batch or stream.
  */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { equalBytes } from "../../../support/bytes/compare.ts";
 import { sha256 } from "../../../support/bytes/digest.ts";
 import { lineKey, runKey } from "../../../client/transport/numbered-keys.ts";
@@ -403,7 +402,7 @@ async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, look
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
   if (scope === "") return name;
   const [, hashed = name, number = ""] = runKey.exec(name) ?? lineKey.exec(name) ?? [];
-  return encodeHex(await sha256(`${scope}\n${hashed}`)) + number;
+  return (await sha256(`${scope}\n${hashed}`)).toHex() + number;
 }
 
 /** Whether a lease has keys in one of the ranges. False for an unknown lease. */

@@ -9,7 +9,6 @@
  * key then gets an empty marker. 0.5.0 has stored every receipt at the shared key.
  */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { sha256 } from "../../../support/bytes/digest.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../model/key-text.ts";
 import { maxContentTypeLength } from "../../model/limits.ts";
@@ -83,7 +82,7 @@ export async function authorKeyOf(location: ReceiptLocation, prefixes: Prefixes)
   if (home === undefined) return null;
   const rest = location.sharedKey.slice(privateRoot.length + escapedName(home).length);
   const digest = await sha256(JSON.stringify([rest, ...others.map(escapedName).toSorted()]));
-  return authorFolderOf(location) + encodeHex(digest).slice(0, digestLength);
+  return authorFolderOf(location) + digest.toHex().slice(0, digestLength);
 }
 
 /** Returns the caller's own author's key, or null if it stores its receipt at the shared key. */
@@ -100,7 +99,7 @@ export async function isAuthorKey(access: Access, key: KeyText): Promise<boolean
 
 /** A content type that identifies the caller's token. Unlike the author of a write, it survives a restore. */
 export async function signedType({ scope }: Access): Promise<string> {
-  return `${plainType}; by=${encodeHex(await sha256(scope)).slice(0, digestLength / 2)}`;
+  return `${plainType}; by=${(await sha256(scope)).toHex().slice(0, digestLength / 2)}`;
 }
 
 /**

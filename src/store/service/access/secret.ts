@@ -1,6 +1,5 @@
 /** Draws and reads tokens: `dr_`, an id that finds the record, and a secret of which only a digest is stored. */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { sha256 } from "../../../support/bytes/digest.ts";
 
 export interface ReadToken {
@@ -33,16 +32,16 @@ export function writeToken({ id, secret }: ReadToken): string {
 }
 
 export function drawId(): string {
-  return encodeHex(crypto.getRandomValues(new Uint8Array(idBytes)));
+  return crypto.getRandomValues(new Uint8Array(idBytes)).toHex();
 }
 
 export function drawSecret(): string {
-  return encodeHex(crypto.getRandomValues(new Uint8Array(secretBytes)));
+  return crypto.getRandomValues(new Uint8Array(secretBytes)).toHex();
 }
 
 /** SHA-256 in hexadecimal digits. */
 export async function digestOf(text: string): Promise<string> {
-  return encodeHex(await sha256(text));
+  return (await sha256(text)).toHex();
 }
 
 /**

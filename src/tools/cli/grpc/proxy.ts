@@ -17,7 +17,6 @@ import {
   type ServerUnaryCall,
   type StatusObject,
 } from "@grpc/grpc-js";
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { CallQueue } from "./call-queue.ts";
 import { createAcceptor } from "./connections.ts";
@@ -235,7 +234,7 @@ function wireStatus({ code, message }: GrpcError): StatusObject {
  * a success and escape each space. This escapes only what gRPC and HTTP/2 forbid.
  */
 function trailersOf(message: string): Metadata {
-  const escape = (text: string): string => encodeHex(Buffer.from(text), "%").toUpperCase();
+  const escape = (text: string): string => Buffer.from(text).toHex().replaceAll(/../g, "%$&").toUpperCase();
   const metadata = new Metadata();
   metadata.set("grpc-message", message.replace(/[^ -~]+|%|^ | $/g, escape));
   return metadata;

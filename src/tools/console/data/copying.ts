@@ -2,7 +2,6 @@
 
 import { hasCode } from "../../../client/base/errors.ts";
 import { RaftError } from "../../../client/index.ts";
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf } from "./names.ts";
 
@@ -24,7 +23,7 @@ export function newPrefixOf(from: string, typed: string): string {
 }
 
 export function isInside({ from, to }: FolderCopy): boolean {
-  return encodeHex(bytesOfName(to)).startsWith(encodeHex(bytesOfName(from)));
+  return bytesOfName(to).toHex().startsWith(bytesOfName(from).toHex());
 }
 
 /** Returns how many of the new names are taken, and the first. The server would notice most only halfway. */
@@ -57,7 +56,7 @@ async function* keysBelow({ client }: Session, name: string, signal: AbortSignal
   let cursor: string | null = null;
   do {
     const page = await client.list({ prefix, keysOnly: true, limit: 1000, cursor, signal });
-    for (const { keyBytes: key } of page.entries) yield { key, rest: encodeHex(key.subarray(prefix.length)) };
+    for (const { keyBytes: key } of page.entries) yield { key, rest: key.subarray(prefix.length).toHex() };
     cursor = page.cursor;
   } while (cursor !== null);
 }

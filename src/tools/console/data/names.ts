@@ -1,6 +1,5 @@
 /** Keys in addresses and on the page, which can be any bytes. */
 
-import { decodeHex, encodeHex } from "../../../support/bytes/hex.ts";
 import { matchesFilter } from "../input.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -12,14 +11,17 @@ const hexMark = "\u0000x";
 export function nameOf(key: Uint8Array): string {
   try {
     const text = decoder.decode(key);
-    return text.startsWith(hexMark) ? hexMark + encodeHex(key) : text;
+    return text.startsWith(hexMark) ? hexMark + key.toHex() : text;
   } catch {
-    return hexMark + encodeHex(key);
+    return hexMark + key.toHex();
   }
 }
 
 export function bytesOfName(name: string): Uint8Array {
-  return name.startsWith(hexMark) ? decodeHex(name.slice(hexMark.length)) : encoder.encode(name);
+  const digits = name.slice(hexMark.length);
+  // A name can come from an address that was edited or cut.
+  const isHex = name.startsWith(hexMark) && /^(?:[\da-f]{2})*$/i.test(digits);
+  return isHex ? Uint8Array.fromHex(digits) : encoder.encode(name);
 }
 
 /**

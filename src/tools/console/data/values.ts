@@ -1,6 +1,5 @@
 /** Classifies values, and formats them for the page. */
 
-import { encodeHex } from "../../../support/bytes/hex.ts";
 import type { Entry } from "../../../client/index.ts";
 
 export type ValueKind = "json" | "text" | "image" | "bytes";
@@ -42,7 +41,7 @@ export function previewOf(
 }
 
 function hexOf(bytes: Uint8Array): string {
-  return encodeHex(bytes, " ").trimStart();
+  return bytes.toHex().replaceAll(/..(?!$)/g, "$& ");
 }
 
 function imageTypeOf(contentType: string): string | undefined {

@@ -1,6 +1,5 @@
 /** Hashes passwords slowly, and issues the tokens of the users that know them. */
 
-import { encodeHex } from "../../../../support/bytes/hex.ts";
 import { decodeBase64Url, encodeBase64Url } from "../../../../support/bytes/base64.ts";
 import { digestOf, matchesSecret } from "../../access/secret.ts";
 
@@ -35,7 +34,7 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 export function drawSalt(): string {
-  return encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
+  return crypto.getRandomValues(new Uint8Array(saltBytes)).toHex();
 }
 
 export async function hashPassword(password: string): Promise<StoredPassword> {
@@ -74,5 +73,5 @@ export function readUserToken(text: string): UserToken | undefined {
 async function secretOf(password: string, { salt, iterations }: Omit<StoredPassword, "sha256">): Promise<string> {
   const key = await crypto.subtle.importKey("raw", encoder.encode(password), "PBKDF2", false, ["deriveBits"]);
   const algorithm = { name: "PBKDF2", hash: "SHA-512", salt: encoder.encode(salt), iterations };
-  return encodeHex(new Uint8Array(await crypto.subtle.deriveBits(algorithm, key, secretBits)));
+  return new Uint8Array(await crypto.subtle.deriveBits(algorithm, key, secretBits)).toHex();
 }
