@@ -50,11 +50,13 @@ function open(admin: RaftAdmin, group: string, { backup, time, node }: DumpFlags
 
 async function printFile(path: string, output: Context["output"]): Promise<void> {
   try {
-    // An export of 0.9.0 is read twice, which a pipe does not allow.
+    // The file is read several times, which a pipe does not allow.
     if (!(await stat(path)).isFile()) throw new Error("This is not a regular file.");
     const file = await openAsBlob(path);
-    const parts = exportParts(() => Promise.resolve(file.stream() as ReadableStream<Uint8Array>));
-    await print(readDump(await sqlDump("Dump of an export", parts)), output);
+    const parts = () => exportParts(() => Promise.resolve(file.stream() as ReadableStream<Uint8Array>));
+    // Only its end shows that an export is intact, and a damaged one must print nothing.
+    for await (const _ of parts());
+    await print(readDump(await sqlDump("Dump of an export", parts())), output);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === "write") throw error;
     const hint = path.includes("/") && !path.startsWith("/") ? "A group is named with --group." : "";
