@@ -6,7 +6,6 @@ import { pageLimit, type Parameters, refuseParameter } from "../../store/http/pa
 import { parseCount } from "../../store/http/parse.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { plainResource, streamResource } from "../../store/http/routes/resource.ts";
-import { decodeHex } from "../../support/bytes/hex.ts";
 import { ApiError, withPeriod } from "../../group/base/errors.ts";
 import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";
 import { thrownText } from "../../classes/base/thrown-text.ts";
@@ -87,7 +86,7 @@ function filterOf(parameters: Parameters, hasValues: boolean): RowFilter | undef
 function readable(cell: Cell, maxBytes: number): Cell {
   if (typeof cell !== "object" || cell?.type !== "blob") return cell;
   const { text: hex, size_bytes: bytes = hex.length / 2 } = cell;
-  const json = cell.size_bytes === undefined ? storedJson(decodeHex(hex), 16 * maxValueBytes) : null;
+  const json = cell.size_bytes === undefined ? storedJson(Uint8Array.fromHex(hex), 16 * maxValueBytes) : null;
   if (json === null) return bytes > maxBytes ? { ...cell, text: hex.slice(0, 2 * maxBytes), size_bytes: bytes } : cell;
   // JSON can be much longer than the encoding, by which the node has bounded the page.
   const length = Math.min(maxBytes, Math.max(defaultValueBytes, 4 * bytes));

@@ -67,9 +67,7 @@ export function mayUseGroup(request: Request, group: string): boolean {
 const writes = new WeakMap<Request, SentWrites>();
 
 export function writesOf(request: Request): SentWrites {
-  const sent = writes.get(request) ?? new SentWrites(showsEffect);
-  writes.set(request, sent);
-  return sent;
+  return writes.getOrInsertComputed(request, () => new SentWrites(showsEffect));
 }
 
 export function unauthorized(message = needsToken): ApiError {

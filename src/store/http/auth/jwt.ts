@@ -56,9 +56,7 @@ const authorizers = new WeakMap<object, Promise<(jwt: string) => Promise<Access>
  */
 export async function authorizeJwt(jwt: string, settings: unknown): Promise<Access> {
   if (!isObject(settings)) throw misconfigured("it must be a table");
-  const known = authorizers.get(settings) ?? createAuthorizer(readJwtSettings(settings));
-  authorizers.set(settings, known);
-  const authorize = await known;
+  const authorize = await authorizers.getOrInsertComputed(settings, () => createAuthorizer(readJwtSettings(settings)));
   return await authorize(jwt);
 }
 

@@ -49,9 +49,7 @@ const leftForLightBytes = 200 * requestBytes;
 const memories = new WeakMap<Request, RequestMemory>();
 
 export function memoryOf(request: Request): RequestMemory {
-  let memory = memories.get(request);
-  if (memory === undefined) memories.set(request, (memory = new RequestMemory()));
-  return memory;
+  return memories.getOrInsertComputed(request, () => new RequestMemory());
 }
 
 /** Call it with the response to each request. Returns the response to send. */
