@@ -24,7 +24,7 @@ test("the cursor of a reverse list is refused without a direction", async () => 
       expect(decode()).toEqual(reverse ? refusal : { after, reverse });
       for (const chosen of [true, false]) expect(decode(chosen)).toEqual({ after, reverse: chosen });
       // The client of 0.10.0 marks it again.
-      if (reverse) expect(decodeListCursor(`${cursor}.r`, true, (rule) => rule as never)).toEqual({ after, reverse });
+      expect(decodeListCursor(cursor + (reverse ? ".r" : ""), true, (rule) => rule as never).after).toEqual(after);
       expect(encodeURIComponent(cursor)).toBe(cursor);
     }),
   );

@@ -90,6 +90,11 @@ function classOf({ first = tables, history = [], hasMigrator = false, base = Rep
 type Book = InstanceType<ReturnType<typeof classOf>>;
 
 class Books extends Rooms {
+  constructor(nodeClass: unknown, options: ConstructorParameters<typeof Rooms>[1] = {}) {
+    // Only the nodes of 0.9.0 read it.
+    super(nodeClass, { ...options, vars: { RAFT_FORMAT: "0.8", ...options.vars } });
+  }
+
   release(nodeClass: unknown): void {
     Object.assign(this, { nodeClass });
     for (const object of this.objects.values()) Object.assign(object, { nodeClass });

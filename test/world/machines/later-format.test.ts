@@ -83,7 +83,7 @@ test.each(cases)("the leader of a machine that %s refuses it, and goes on (seed 
     const refused = proposeLater(scene, new Random(seed, "format"));
     await expect(refused).rejects.toMatchObject({
       ambiguous: false,
-      message: expect.stringContaining("later release"),
+      message: expect.stringContaining("later release") as string,
     });
     expect(decode(await propose(scene, "first"))).toBe("1");
     expect(scene.logs.filter((line) => line.includes('"event":"abort"'))).toEqual([]);

@@ -5,7 +5,7 @@ import { replicas, replicate } from "../../../src/index.ts";
 import type { KeyValueNode } from "../../../src/store/node.ts";
 import { extent, isLong } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
-import { type ClientSocket } from "../../system/socket.ts";
+import type { ClientSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";
 import { idleMonth } from "./idle-sockets.ts";
 import { callers, type Place } from "../map.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
 import { connect, type Fetch, type RaftClient, type RaftError } from "../../../src/client/index.ts";
 import { KeyValueNode } from "../../../src/store/node.ts";
-import { loadRelease, previousRelease } from "../../released/nodes.ts";
+import { loadClient, loadRelease, previousRelease } from "../../released/nodes.ts";
 import { extent } from "../../support/extent.ts";
 import { Isolate } from "../../system/isolate.ts";
 import { atRandom, every } from "../benchmark/scenes.ts";
@@ -95,7 +95,7 @@ describe.each(seeds)("with seed %i", (seed) => {
 });
 
 test("a call of a limit that 0.9.0 has counted by a transaction is not counted again", async () => {
-  const released = await loadRelease("524590e7", "retry");
+  const [released, client] = [await loadRelease("524590e7", "retry"), await loadClient("524590e7")];
   await inProject({ nodeClass: released.KeyValueNode }, async (world) => {
     const name = world.nameIsolate("@weur");
     const former = fetchFrom(
@@ -104,9 +104,10 @@ test("a call of a limit that 0.9.0 has counted by a transaction is not counted a
       new Isolate(name, world.envOf(name), world.timeline, released.default),
     );
     const options = { max: 3, windowMs: hour, idempotencyKey: "order-1" };
-    await connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
-    for (const id of ["n1", "n2", "n3"])
+    await client.connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
+    for (const id of ["n1", "n2", "n3"]) {
       Object.assign(world.object(`default/${id}`), { nodeClass: KeyValueNode }).crash();
+    }
     const retry = await world.ask("weur", "POST", "limits/ada?max=3&window=1h", {
       headers: { "idempotency-key": options.idempotencyKey },
     });
