@@ -16,9 +16,9 @@ interface Safeguard {
 }
 
 export const safeguards: readonly Safeguard[] = [
-  { name: "guard", removal: [/guard\d*\.create\((own\d*), (create\d*), world\d*\)/, "$2($1)"] },
+  { name: "guard", removal: [/guard\d*\.create\((own\d*), (this\.create), world\d*\)/, "$2($1)"] },
   { name: "comparison", removal: [/comparison: host\d*\.snapshots\.comparison,/, ""] },
-  { name: "undo", removal: [/ ownMachine\(snapshots\d*, sql\d*, identity\d*\) \{/, "$& return undefined;"] },
+  { name: "undo", removal: [/host\d*\.failuresOf\?\.\(this\)/, "undefined"] },
 ];
 
 const [clients, each] = [128, 4];

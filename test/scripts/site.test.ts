@@ -73,7 +73,7 @@ test("the search knows the section that defines each error code, each setting an
     no_leader: "reference/errors.html#capacity-and-availability",
     invalid_group: "reference/errors.html#invalid-requests",
     unreachable: "reference/client.html#clientcode",
-    RAFT_MAINTENANCE: "reference/configuration.html#variables",
+    RAFT_TRACE_URL: "reference/configuration.html#variables",
     RAFT_LOG: "reference/configuration.html#raft_log",
     keepRevisions: "reference/configuration.html#raft_history",
     "RAFT_JWT.role": "reference/configuration.html#raft_jwt",

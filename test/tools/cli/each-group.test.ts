@@ -200,7 +200,7 @@ test("status --all asks idle groups, and status accepts an available group that 
   const health = { level: "critical", available: true, findings: [] };
   vi.stubGlobal("fetch", async (url: string) => {
     asked.push(url);
-    return Response.json({ findings: [], groups: [], nodes: [], leader: null, quiescent: false, health });
+    return Response.json({ findings: [], groups: [], bindings: [], nodes: [], leader: null, quiescent: false, health });
   });
   vi.spyOn(Output.prototype, "table").mockResolvedValue();
   expect([await run("status --all"), await run("status --once")]).toEqual([exitCode.done, exitCode.done]);
@@ -214,7 +214,7 @@ test.each([
   let timeout = "";
   vi.stubGlobal("fetch", async (url: string) => {
     if (url.includes("/health")) timeout = new URL(url).searchParams.get("timeout") ?? "";
-    return Response.json({ groups: [], findings: [] });
+    return Response.json({ groups: [], bindings: [], findings: [] });
   });
   expect(await run(line)).toBe(exitCode.done);
   expect(Number.parseInt(timeout, 10) / 1000).toBeCloseTo(seconds, -1);

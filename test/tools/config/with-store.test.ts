@@ -46,8 +46,8 @@ test("the entrypoint Raft bypasses Workers Cache, unless the Worker has its own 
   expect(await raftOf({ cache, exports: { Raft: { type: "worker", cache } } })).toEqual({ type: "worker", cache });
 });
 
-test("the option format is refused, and the variable RAFT_FORMAT is reported", async () => {
-  await expect(withStore(shop, { format: "0.8" } as object)(production)).rejects.toThrow("format is unknown");
+test("the option format is refused, and the variable RAFT_FORMAT is reported", () => {
+  expect(() => withStore(shop, { format: "0.8" } as object)).toThrow("format is unknown");
   expect(JSON.stringify(settingFindings({ RAFT_FORMAT: "0.8" } as object))).toContain("RAFT_FORMAT is unknown");
 });
 
