@@ -18,7 +18,7 @@ interface Safeguard {
 export const safeguards: readonly Safeguard[] = [
   { name: "guard", removal: [/guard\d*\.create\((own\d*), (this\.create), world\d*\)/, "$2($1)"] },
   { name: "comparison", removal: [/comparison: host\d*\.snapshots\.comparison,/, ""] },
-  { name: "undo", removal: [/host\d*\.failuresOf\?\.\(this\)/, "undefined"] },
+  { name: "undo", removal: [/failures: failuresOf\d*\?\.\(stored\d*\.identity\),/, ""] },
 ];
 
 const [clients, each] = [128, 4];

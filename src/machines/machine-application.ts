@@ -1,8 +1,8 @@
 /** Connects the guard, the undoing of failed commands and the backups of a user's state machine with its node. */
 
 import type { Application, BuiltNode, OpenState } from "../node/application.ts";
-import type { Refused } from "../node/base/refusals.ts";
-import { crashes, isStorageFull } from "../node/capacity/crash-history.ts";
+import { exceptionText, type Refused } from "../node/base/refusals.ts";
+import { crashes } from "../node/capacity/crash-history.ts";
 import type { HostedMachine } from "../node/contract/internal.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import type { Node } from "../node/node.ts";
@@ -14,7 +14,7 @@ import type { Identity, NodeName } from "../node/storage/storage.ts";
 import type { Sql } from "../support/sql/sql.ts";
 import { ExportCalls } from "./calls/export-calls.ts";
 import { RescueCalls } from "./calls/rescue-calls.ts";
-import { FailedCommands, type FailureHost } from "./failures/failed-commands.ts";
+import { Undoing, type UndoingHost } from "./failures/undoing.ts";
 import { MachineGuard } from "./guard/machine-guard.ts";
 import { BackupNotices } from "./snapshot/backup-notices.ts";
 import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
@@ -30,7 +30,7 @@ export class MachineApplication implements Application {
   private guard: MachineGuard | undefined;
   /** The parts of the node that was built last. A Worker without a bucket for backups has no notices. */
   private notices: BackupNotices | undefined;
-  private failures: FailedCommands | undefined;
+  private undoing: Undoing | undefined;
   private hasRefusedWrite = false;
 
   constructor(host: ApplicationHost, create: (sql: Sql) => HostedMachine) {
@@ -58,12 +58,10 @@ export class MachineApplication implements Application {
     return {
       snapshots,
       createMachine,
+      failuresOf: (identity) => (this.undoing = new Undoing(this.undoingHost(identity, renew))),
       partsOf: (built) => {
         const notices = (this.notices = this.noticesOf(built));
-        return {
-          turnEnded: () => notices?.review(),
-          failuresOf: (driver) => (this.failures = new FailedCommands(driver, this.failureHost(built.identity, renew))),
-        };
+        return { turnEnded: () => notices?.review() };
       },
     };
   }
@@ -88,8 +86,8 @@ export class MachineApplication implements Application {
 
   private snapshotsOver(sql: Sql): MachineSnapshots {
     const { ctx, lifecycle } = this.host;
-    // A full disk counts as a crash, so that the next instance knows its size.
-    const abort = (reason: string): void => (isStorageFull(reason) ? lifecycle.running?.node : ctx)?.abort(reason);
+    // The node records the crash with its entry, so that a repetition shows as a pause.
+    const abort = (reason: string): void => (lifecycle.running?.node ?? ctx).abort(reason);
     return new MachineSnapshots(sql, (work) => ctx.storage.transactionSync(work), abort);
   }
 
@@ -116,13 +114,13 @@ export class MachineApplication implements Application {
       log({ event: "write_refused", group, node, reason });
     }
     this.hasRefusedWrite = true;
-    if (lifecycle.running !== null) this.failures?.undoing.blameWrite(head);
+    if (lifecycle.running !== null) this.undoing?.blameWrite(head);
   }
 
-  private failureHost({ group, node, groupId, storageId }: Identity, renew: () => HostedMachine): FailureHost {
+  private undoingHost({ group, node, groupId, storageId }: Identity, renew: () => HostedMachine): UndoingHost {
     const { lifecycle, ctx } = this.host;
     return {
-      // Another group of the same name has the same terms.
+      // Another group of the same name has other rows.
       memory: crashes.memoryOf(`${groupId} ${storageId} ${lifecycle.name}`),
       undoable: (work) => ctx.storage.transactionSync(work),
       failedCommand: () => this.guard?.command ?? null,
@@ -136,8 +134,8 @@ export class MachineApplication implements Application {
           // It throws to end its caller, and this one is a microtask of its own.
         }
       },
-      passed: ({ index: entry, reason }) => {
-        log({ event: "command_failed", group, node, entry, reason });
+      failed: (entry, error) => {
+        log({ event: "command_failed", group, node, entry, reason: exceptionText(error) });
         if (crashes.of(lifecycle.name, Date.now())?.isFull === false) crashes.forgetCrash(lifecycle.name);
       },
     };

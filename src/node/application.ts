@@ -7,6 +7,7 @@ import type { Node, NodeEnvironment } from "./node.ts";
 import type { GroupKind } from "./protocol/calls.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
 import type { Identity, NodeName } from "./storage/storage.ts";
+import type { Failures } from "./turn/failures.ts";
 
 export interface Application {
   readonly kind: GroupKind;
@@ -29,8 +30,10 @@ export interface Application {
 export interface OpenState {
   readonly snapshots: SnapshotStore;
   readonly createMachine: () => HostedMachine;
+  /** Missing if an exception of the state machine means a broken invariant. */
+  readonly failuresOf?: (identity: Identity) => Failures;
   /** Called if a node is built over these tables. */
-  readonly partsOf?: (built: BuiltNode) => Pick<NodeEnvironment, "failuresOf" | "turnEnded">;
+  readonly partsOf?: (built: BuiltNode) => Pick<NodeEnvironment, "turnEnded">;
 }
 
 /** A node while it is built. */

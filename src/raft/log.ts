@@ -69,8 +69,6 @@ export class RaftLog {
   /** The last configuration change that was committed since the start. 0 without one. */
   private committedChange = 0;
   /** See `hold`. */
-  private lastToApply = Number.POSITIVE_INFINITY;
-  private isGroupHeld = false;
 
   constructor(stored: StoredLog, reader: LogReader, maxCachedBytes: number) {
     assert(stored.appliedIndex >= stored.firstIndex - 1, "entries are missing between the state and the log");
@@ -227,7 +225,7 @@ export class RaftLog {
    */
   takeCommitted(maxBytes: number, countOf: ApplyLimit = all): readonly Entry[] {
     if (!this.hasWork) return [];
-    const read = this.read(this.applied + 1, Math.min(this.commit, this.lastToApply), maxBytes);
+    const read = this.read(this.applied + 1, this.commit, maxBytes);
     const change = read.findIndex((entry) => entry.kind === "configuration");
     const ready = change < 0 ? read : read.slice(0, change + 1);
     const committed = ready.slice(0, countOf(ready));
@@ -237,34 +235,7 @@ export class RaftLog {
 
   /** Whether there are committed entries to apply. */
   get hasWork(): boolean {
-    if (this.isHeld) return false;
     return this.isSuspended ? this.hasUnappliedChange : this.applied < this.commit;
-  }
-
-  /**
-   * Lets no entry be applied from `index` on, or all again for null. It takes back such entries that were returned to be
-   * applied, which must not include a configuration change.
-   *
-   * @param isGroupHeld whether the leader is held too, and so proposes no further change
-   */
-  hold(index: number | null, isGroupHeld = false): void {
-    this.lastToApply = (index ?? Number.POSITIVE_INFINITY) - 1;
-    this.applied = Math.min(this.applied, this.lastToApply);
-    this.isGroupHeld = isGroupHeld;
-  }
-
-  /** Whether the next entry must not be applied. */
-  get isHeld(): boolean {
-    return this.applied === this.lastToApply;
-  }
-
-  /**
-   * Whether messages wait until a committed change is in force here. A leader that has committed a change relies on the next
-   * acknowledgement of each voter when it commits a further one. A held group has no further one, and needs messages to end the hold.
-   */
-  get awaitsChange(): boolean {
-    if (!this.hasUnappliedChange) return false;
-    return !(this.isHeld && this.isGroupHeld && this.unappliedChanges(this.lastIndex).length === 1);
   }
 
   get hasUnappliedChange(): boolean {

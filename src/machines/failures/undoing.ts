@@ -1,5 +1,5 @@
 /**
- * Undoes the command at which a user's state machine fails, and keeps the commands before it.
+ * Undoes the command at which a user's state machine fails, and goes on with the next one.
  *
  * Usually a savepoint does that. If SQLite has ended the transaction, or if the fault shows only after `apply` has returned,
  * the instance ends before the platform commits the turn. The next instance then fails the command without running it.
@@ -13,8 +13,8 @@ import type { CommittedCommand } from "../../node/state-machine.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { ownText } from "../../support/memory/own-text.ts";
 import { diskError, messageOf } from "../../node/base/refusals.ts";
-import type { EntryId } from "../../node/base/skips.ts";
-import type { ApplySteps, Thrown } from "../../node/turn/failures.ts";
+import type { ApplySteps, Failures } from "../../node/turn/failures.ts";
+import { refuseLaterEnvelope } from "../exactly-once/envelope.ts";
 
 /** What the instances of a node hand on to each other, in the memory of their isolate. */
 export interface UndoingMemory {
@@ -34,6 +34,8 @@ export interface UndoingHost {
   renew(): HostedMachine;
   /** Ends the instance, and so undoes its turn. The next one does not pause, because it knows more than this one. */
   restart(error: Error): void;
+  /** Called when an exception has become the result of a command. */
+  failed(index: number, error: unknown): void;
 }
 
 /** A row that is too large, or a conflict whose resolution is `ROLLBACK` (workerd, 2027-01). */
@@ -47,37 +49,45 @@ const maxLateSteps = 100;
 const none: readonly Entry[] = [];
 const resolved = Promise.resolve();
 
-export class Undoing {
+export class Undoing implements Failures {
   private readonly host: UndoingHost;
-  private readonly applier: { applying: EntryId | null };
   /** The applied commands that have started the microtask which is running. */
   private late = none;
   private isEnding = false;
 
-  constructor(host: UndoingHost, applier: { applying: EntryId | null }) {
+  constructor(host: UndoingHost) {
     this.host = host;
-    this.applier = applier;
   }
 
-  /** Applies commands until the state machine throws at one. A batch that throws is undone, and repeated in single commands. */
-  attempt<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): Thrown | null {
+  /** A batch that throws is undone, and repeated in single commands. */
+  attempt<Returned>(entries: readonly Entry[], steps: ApplySteps<Returned>): void {
+    // Such a command has not failed, so an operator may not skip it either.
+    for (const { data } of entries) refuseLaterEnvelope(data);
     const { memory } = this.host;
     const isSingle = entries.length === 1;
     let error: unknown = entries.map((entry) => fatalError(memory, entry)).find((one) => one !== undefined);
     if (error === undefined && (isSingle || memory.appliesSingly !== true)) {
       try {
-        steps.keep(entries, this.applyTraced(entries, steps));
-        return null;
+        return steps.keep(entries, this.applyTraced(entries, steps));
       } catch (error_) {
-        steps.renewed(this.renew(entries, error_));
+        steps.renewed(this.renew(entries, error_, steps));
         error = error_;
       }
     }
     for (const entry of entries) {
-      const thrown = isSingle ? { entry, error } : this.attempt([entry], steps);
-      if (thrown !== null) return thrown;
+      if (isSingle) this.fail(entry, error, steps);
+      else this.attempt([entry], steps);
     }
-    return null;
+  }
+
+  private fail<Returned>(entry: Entry, error: unknown, steps: ApplySteps<Returned>): void {
+    const { memory } = this.host;
+    const { fatal } = memory;
+    // If the node stops here, its next instance runs the command again.
+    memory.fatal = undefined;
+    steps.failed(entry, error);
+    memory.fatal = fatal;
+    this.host.failed(entry.index, error);
   }
 
   /**
@@ -112,15 +122,15 @@ export class Undoing {
   }
 
   /** Replaces a state machine that has thrown. Throws its error again if the fault is the node's, or if the transaction has ended. */
-  private renew(entries: readonly Entry[], error: unknown): HostedMachine {
-    const { host, applier } = this;
+  private renew<Returned>(entries: readonly Entry[], error: unknown, steps: ApplySteps<Returned>): HostedMachine {
+    const { host } = this;
     const failed = entries.find(({ index }) => index === host.failedCommand()?.index);
-    applier.applying = failed ?? applier.applying;
+    if (failed !== undefined) steps.blame(failed);
     const reason = messageOf(error);
     if (diskError.test(reason) || isAccountLimit(platformRefusalOf(reason))) throw error;
     try {
       const machine = host.renew();
-      applier.applying = null;
+      steps.blame(null);
       return machine;
     } catch (error_) {
       if (!endsTransaction.test(reason) || !messageOf(error_).includes(reason)) throw error_;

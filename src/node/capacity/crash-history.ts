@@ -31,6 +31,12 @@ export interface Crash {
   readonly entry?: { readonly index: number; readonly term: number };
 }
 
+/** Set while a state machine applies commands. An instance that the platform ends meanwhile leaves it set. */
+export interface ApplyMarks {
+  /** Null for several commands. */
+  entry: NonNullable<Crash["entry"]> | null | undefined;
+}
+
 /** The size at which a storage turned out to be full, although its configured limit is higher. */
 interface Cap {
   /** Null until the next instance has measured it. */
@@ -38,6 +44,7 @@ interface Cap {
   readonly atMs: number;
 }
 
+const endedInApply = "The object was ended within apply(), as by the limit of CPU time or by ctx.abort()";
 const firstPauseMs = 1000;
 const maxPauseMs = 300_000;
 /** If a node has not crashed for this long after its pause, its next crash counts as the first. */
@@ -54,6 +61,7 @@ const maxRemembered = 10_000;
 export class CrashHistory {
   private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
   private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
+  private readonly marks = new BoundedMap<string, ApplyMarks>(maxRemembered);
   private readonly memories = new BoundedMap<string, object>(maxRemembered);
 
   /** Returns the object in which an application hands its own findings on to the next instances. It is empty at first. */
@@ -61,7 +69,18 @@ export class CrashHistory {
     return this.memories.ensure(node, () => ({}));
   }
 
+  marksOf(object: string): ApplyMarks {
+    return this.marks.ensure(object, () => ({ entry: undefined }));
+  }
+
+  /** Called before a node starts. Records the crash of an instance that had no chance to do so. */
+  noteUnfinished(object: string, nowMs: number): void {
+    const entry = this.marks.get(object)?.entry;
+    if (entry !== undefined) this.record(object, endedInApply, nowMs, entry);
+  }
+
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
+    this.marks.delete(object);
     // If the account has reached a limit, neither the node nor the entry is at fault. Such crashes do not add up,
     // because the pause would outlast the limit.
     const isOwn = !isAccountLimit(platformRefusalOf(reason));
@@ -121,6 +140,7 @@ export class CrashHistory {
   forget(): void {
     this.crashes.clear();
     this.caps.clear();
+    this.marks.clear();
     this.memories.clear();
   }
 }

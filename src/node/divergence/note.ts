@@ -15,6 +15,14 @@ export interface Digest {
   /** Only digests of equal versions are compared. Empty if the node has no digest of that state. */
   readonly version: string;
   readonly value: string;
+  /** Only for a user's state machine. */
+  readonly failures?: FailureSum;
+}
+
+/** The sum over the commands without effect after the entry `origin` (`FailureTally`). */
+export interface FailureSum {
+  readonly origin: number;
+  readonly value: number;
 }
 
 /** The arguments of `StateMachine.digest`. */
@@ -67,19 +75,8 @@ export interface Comparison {
 export interface Skip extends SkippedEntries {
   /** Whether a majority of the voters is known to skip it. */
   readonly isDecided: boolean;
-  /** The index of the entry that has decided it, if that was no operator (`FailedCommands`). */
+  /** The index of the entry that has decided it, if that was no operator (`Verdicts`). */
   readonly verdict?: number;
-}
-
-/** A node's report that `apply` has thrown at an entry, before which it waits. */
-export interface Failure {
-  readonly index: number;
-  /** The node's present term. */
-  readonly inTerm: number;
-  /** Terms since that of the entry in which the node has led. */
-  readonly led: readonly number[];
-  /** Whether it may have answered the command with a predicted result. */
-  readonly mayHaveAnswered: boolean;
 }
 
 export interface Note {
@@ -90,9 +87,10 @@ export interface Note {
   /** The dispute for which the sender refuses its callers. */
   readonly dispute?: Dispute;
   readonly skips?: readonly Skip[];
-  readonly failure?: Failure;
-  /** The last entry that the sender's state includes, while either node reports a failure. */
-  readonly stateIndex?: number;
+  /** The last command that had no effect on the sender, until a check has covered it. */
+  readonly failedIndex?: number;
+  /** The entry at which a node of 0.10.0 has thrown, and waits for a skip. */
+  readonly failure?: { readonly index: number };
   /** `RaftLog.committedRules`, for a peer whose log a snapshot is going to replace. */
   readonly rules?: number;
 }
@@ -109,7 +107,7 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, dispute, skips, failure, stateIndex, rules } = fieldsIn(
+  const { check, report, isDivergent, dispute, skips, failure, failedIndex, rules } = fieldsIn(
     parseJson(encodeText(text)),
   );
   return {
@@ -119,7 +117,7 @@ export function decodeNote(text: string): Note {
     ...(isDispute(dispute) && { dispute }),
     ...(Array.isArray(skips) && { skips: skips.filter(isSkip) }),
     ...(isFailure(failure) && { failure }),
-    ...(isCount(stateIndex) && { stateIndex }),
+    ...(isCount(failedIndex) && { failedIndex }),
     ...(isCount(rules) && { rules }),
   };
 }
@@ -129,11 +127,8 @@ export function isSkip(value: unknown): value is Skip {
   return [index, term, lastIndex].every(isCount) && typeof isDecided === "boolean";
 }
 
-function isFailure(value: unknown): value is Failure {
-  const { index, inTerm, led, mayHaveAnswered } = fieldsIn(value);
-  return (
-    Array.isArray(led) && [index, inTerm, ...(led as unknown[])].every(isCount) && typeof mayHaveAnswered === "boolean"
-  );
+function isFailure(value: unknown): value is NonNullable<Note["failure"]> {
+  return isCount(fieldsIn(value)["index"]);
 }
 
 function isCheck(value: unknown): value is Check {
@@ -154,6 +149,7 @@ function isReport(report: unknown): report is Report {
 }
 
 function isNumberedDigest(digest: unknown): boolean {
-  const { id, version, value } = fieldsIn(digest);
-  return isCount(id) && typeof version === "string" && typeof value === "string";
+  const { id, version, value, failures = { origin: 0, value: 0 } } = fieldsIn(digest);
+  const { origin, value: sum } = fieldsIn(failures);
+  return [id, origin, sum].every(isCount) && typeof version === "string" && typeof value === "string";
 }

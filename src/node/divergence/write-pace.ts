@@ -2,7 +2,7 @@
  * Plans the checks of a user's state machine, so that their cost follows its writes.
  *
  * Each new entry pays for a few rows of the next check. So a group that is idle or only reads makes no checks, and a busy
- * one spends a small and bounded part of its time on them. Only a difference is followed up without further writes.
+ * one spends a small and bounded part of its time on them. Only a difference or a failed command is followed up without further writes.
  */
 
 import type { DigestPart } from "../../support/sql/digest-tables.ts";
@@ -54,6 +54,11 @@ export class WritePace {
   get isOverdue(): boolean {
     const least = this.progress.checkedIndex === undefined ? 1 : maxWork / workPerEntry;
     return this.urgent > 0 || this.unchecked >= least;
+  }
+
+  /** Makes a check without a write. */
+  urge(): void {
+    this.urgent = Math.max(this.urgent, 1);
   }
 
   /** Compares this part next. It takes two checks, because the nodes learn the result of one with the next. */

@@ -13,7 +13,8 @@ import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../proto
 import { type Configuration, isJoint, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { type EntryId, isAmong } from "../base/skips.ts";
-import { commandOf } from "../turn/applier.ts";
+import { commandOf, mayHaveResult } from "../turn/applier.ts";
+import type { ApplySteps, Failures } from "../turn/failures.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
@@ -27,6 +28,7 @@ export interface Survivor {
   readonly snapshots: SnapshotStore;
   /** The state machine, with the state as of the last applied entry. */
   readonly machine: HostedMachine;
+  readonly failures?: Failures | undefined;
   /** Called before the state machine applies an entry, and with null after it. */
   readonly applying?: (entry: EntryId | null) => void;
 }
@@ -71,7 +73,7 @@ const maxApplyBytes = 8 * 1024 * 1024;
  * changes that were not in force are dropped. Must run in a transaction.
  */
 export function recover(survivor: Survivor, now: SurvivorPosition, recorded: readonly string[] = []): RecoverAnswer {
-  const { storage, membership, snapshots, machine } = survivor;
+  const { storage, membership, snapshots } = survivor;
   const { identity, lastIndex, appliedIndex, timeMs } = now;
   const { node, storageId } = identity;
   const groupId = recoveredGroupId(identity.groupId, Math.random, now.systemMs);
@@ -80,8 +82,8 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   // an index of a group that was recovered earlier from another survivor.
   const present = now.systemMs * numbersPerMs;
   const index = present > lastIndex ? present : lastIndex + skippedIndexes;
-  machine.recovering?.();
-  const last = applyUncommitted(survivor, appliedIndex, lastIndex);
+  survivor.machine.recovering?.();
+  const { machine, last } = applyUncommitted(survivor, appliedIndex, lastIndex);
   try {
     machine.recovered?.(index);
   } catch (error) {
@@ -150,26 +152,39 @@ export function repeatedAnswer(
 /**
  * Applies the commands that were not known to be committed. They may have been answered, and later ones may depend on
  * these answers. So each meets the same state, by the same rules, as at any other node. They are applied one at a
- * time, so that an operator can skip one at which the state machine throws. Returns the last one.
+ * time, so that an operator can skip one that stops the node. Returns the last one, and the state machine after it.
  */
 function applyUncommitted(
-  { storage, machine, applying }: Survivor,
+  { storage, machine, failures, applying }: Survivor,
   appliedIndex: number,
   lastIndex: number,
-): EntryId | null {
+): { readonly machine: HostedMachine; readonly last: EntryId | null } {
   let last: EntryId | null = null;
+  const steps: ApplySteps<unknown> = {
+    apply: (entries) => machine.apply(entries.map(commandOf), () => {}),
+    keep: () => {},
+    renewed: (next) => {
+      machine = next;
+      machine.recovering?.();
+    },
+    blame: () => {},
+    failed: (entry, error) => {
+      if (mayHaveResult(machine, entry, storage.replica.predicts === true)) throw error;
+    },
+  };
   for (let first = appliedIndex + 1; first <= lastIndex;) {
     const entries = storage.entries(first, lastIndex, maxApplyBytes);
     for (const entry of entries) {
       if (entry.kind !== "command" || isAmong(entry, storage.replica.skips)) continue;
       last = { index: entry.index, term: entry.term };
       applying?.(last);
-      machine.apply([commandOf(entry)], () => {});
+      if (failures === undefined) steps.apply([entry]);
+      else failures.attempt([entry], steps);
       applying?.(null);
     }
     first += entries.length;
   }
-  return last;
+  return { machine, last };
 }
 
 /** Whether the request confirms the recovery of this node. */

@@ -6,6 +6,7 @@
  * after a restart, and keeps a node with a wrong state out of service.
  */
 
+import type { TallyRecord } from "../divergence/failure-tally.ts";
 import type { Dispute, Skip } from "../divergence/note.ts";
 
 export interface ReplicaRecord {
@@ -15,6 +16,10 @@ export interface ReplicaRecord {
   readonly unchecked: string | null;
   /** For a user's state machine: the entry of the last check. */
   readonly checkedIndex?: number;
+  /** For a user's state machine: which commands had no effect. */
+  readonly tally?: TallyRecord;
+  /** For a user's state machine: the entry of the last check in which this node has led, and every member has reported. */
+  readonly comparedIndex?: number;
   /** For a user's state machine: why this node refuses its callers. */
   readonly dispute?: Dispute | undefined;
   /** The last time that this state differed from the majority's: after which entry, and whether it was replaced since. */

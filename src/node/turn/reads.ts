@@ -41,7 +41,7 @@ export interface Read extends Waiting {
 type Request = Omit<Read, "settle">;
 type WaitingRead = Read & { readonly minIndex: number; readonly askedAtMs: number };
 
-export interface ReadsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "turn" | "failures"> {
+export interface ReadsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "turn"> {
   readonly isActive: boolean;
   readonly gate: RequestGate;
   readonly applier: Applier;
@@ -107,21 +107,18 @@ export class ReadRequests {
   /**
    * Serves the reads that the core has confirmed: this node has applied all that was committed anywhere when they arrived. No
    * caller can have seen a higher index, so a higher `minIndex` is refused.
-   *
-   * @param takenIndex the last entry that the core had returned to be applied. The state ends before it after an exception
    */
-  confirmed({ reads }: Ready, takenIndex: number, nowMs: number): void {
+  confirmed({ reads }: Ready, nowMs: number): void {
     for (const { context } of reads) {
       const read = this.unconfirmed.get(context);
       if (read === undefined) continue;
       this.unconfirmed.delete(context);
       const { appliedIndex, lastIndex } = this.driver.raft.log;
       const awaitsLog = appliedIndex < lastIndex && this.driver.applier.machine.readsAwaitLog === true;
-      if (read.minIndex > takenIndex) read.settle(futureIndex);
-      else if (appliedIndex < takenIndex) this.behind.set(context, { ...read, minIndex: takenIndex });
+      if (read.minIndex > appliedIndex) read.settle(futureIndex);
       else if (awaitsLog) this.behind.set(context, { ...read, minIndex: lastIndex });
       else this.driver.readSteps.serve(read, nowMs);
-      if (appliedIndex >= takenIndex) this.freshAtMs = Math.max(this.freshAtMs, read.askedAtMs);
+      this.freshAtMs = Math.max(this.freshAtMs, read.askedAtMs);
     }
   }
 
@@ -161,8 +158,6 @@ export class ReadRequests {
     this.driver.wakeGroup(null, nowMs);
     // A follower asks the leader for the read index, and then answers from its own state.
     if (raft.leader === null) return Promise.resolve(notLeader);
-    const stuck = this.driver.failures?.refusal ?? null;
-    if (stuck !== null) return Promise.resolve(stuck);
     if (gate.refusesRead(request.query)) return Promise.resolve(tooManyRequests);
     const outcome = new Promise<CallOutcome>((settle) => {
       const context = waiters.addRead(this.unconfirmed, { ...request, minIndex, askedAtMs: nowMs, settle });
@@ -170,7 +165,7 @@ export class ReadRequests {
         if (!raft.readIndex(context, nowMs)) this.refuseUnconfirmed();
       });
       // The read round is under way. The disk works in the meantime, and not when the answer arrives.
-      if (applier.isBehind) this.driver.turn(nowMs, () => applier.applyDeferred(nowMs, { mayHold: true }));
+      if (applier.isBehind) this.driver.turn(nowMs, () => applier.applyDeferred(nowMs));
     });
     gate.reads.accept(outcome, nowMs);
     return outcome;

@@ -47,7 +47,7 @@ function read(caller: string, expiresAtMs = 1000): number {
 /** Confirms a read when the state is at this index and has these bytes. */
 function confirm(context: number, index: number, ...values: readonly number[]): void {
   [log.appliedIndex, state] = [index, bytes(...values)];
-  reads.confirmed({ reads: [{ context, index }] } as unknown as Ready, index, 0);
+  reads.confirmed({ reads: [{ context, index }] } as unknown as Ready, 0);
 }
 
 function reach(index: number): void {

@@ -5,7 +5,6 @@
 import { expect } from "vitest";
 import { concatenate } from "../../../src/support/bytes/records.ts";
 import { ApiError, returning } from "../../../src/group/base/errors.ts";
-import { skipEntry } from "../../../src/group/recovery/skip-entry.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import type { ObjectNode } from "../../../src/group/admin.ts";
 import type { Rule } from "../../system/network.ts";
@@ -25,22 +24,6 @@ interface Backup {
 
 async function write(oracle: Oracle, count = 3): Promise<void> {
   for (let left = count; left > 0; left -= 1) await oracle.send();
-}
-
-/**
- * A leader that has restarted can't tell whether it has predicted the result of a command that throws. The manual then
- * asks for a skip. The next `check` fails if a caller had the result.
- */
-async function skipStuckEntries(oracle: Oracle): Promise<void> {
-  const { scene } = oracle;
-  scene.heal();
-  for (;;) {
-    await scene.pass(30_000);
-    const told = await oracle.send(oracle.command(plain));
-    const entry = told instanceof ApiError ? told.facts["entry"] : undefined;
-    if (entry === undefined) return;
-    await scene.run((caller) => skipEntry(caller.cluster, caller.target(), Number(entry)));
-  }
 }
 
 function beginExport({ scene }: Oracle): Promise<Uint8Array> {
@@ -124,7 +107,24 @@ export const episodes = {
       }
       await scene.pass(random.pick([10, 200, 2000, 15_000]));
     }
-    if (oracle.machine.has("predicted results")) await skipStuckEntries(oracle);
+  },
+
+  "commands that throw, while the leader is lost": async (oracle) => {
+    const { scene, random } = oracle;
+    const throwing = { isCareless: true, statements: ["INSERT INTO ballast VALUES ('no number', '')"] };
+    const [apartMs, lostAt] = [random.pick([10, 25, 50]), 10 + random.below(20)];
+    const correct: Promise<void>[] = [];
+    for (let step = 0; step < 40; step += 1) {
+      if (step === lostAt) scene.stop(oracle.leader);
+      void oracle.begin(oracle.command(throwing));
+      // A plain command fails if its leader is lost with its result.
+      if (step % 4 === 0 && oracle.machine.isWrapped) correct.push(oracle.expectProgress());
+      correct.at(-1)?.catch(() => undefined);
+      await scene.pass(apartMs);
+    }
+    await scene.finish(Promise.all(correct));
+    await scene.pass(5000);
+    await scene.finish(oracle.expectProgress());
   },
 
   "a node that misses much, and then leads": async (oracle) => {
