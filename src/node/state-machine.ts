@@ -18,10 +18,10 @@ export interface StateMachine extends StateMachineHooks {
    * Applies committed commands in order, and returns the result of each as bytes. It runs in the transaction that
    * stores the applied index, so each command takes effect exactly once.
    *
-   * If it throws on every node, the command is undone, and its caller gets `command_failed`. The node then creates a new state
+   * If it throws, the command is undone, and its caller gets `command_failed`. The node then creates a new state
    * machine, and gives it the other commands of the batch again, one at a time. A batch is also repeated in that way if it reads
-   * the time or chance, or if its results share bytes. A command that a caller may have the result of is never undone: the nodes
-   * that throw stop there. A full or failing disk restarts the node even if this method catches the error.
+   * the time or chance, or if its results share bytes. It must throw alike on every node. A command whose result was predicted
+   * is never undone: the nodes stop there. A full or failing disk restarts the node even if this method catches the error.
    *
    * @param finishLater takes long results. For such a command, `apply` may return any bytes as a placeholder.
    * Without `finishLater`, return all results.

@@ -17,3 +17,9 @@ export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries
       : skip.index <= index && index <= skip.lastIndex && term <= skip.term,
   );
 }
+
+/** Set while a state machine applies commands. An instance that the platform ends meanwhile leaves the entry to skip here. */
+export interface ApplyMarks {
+  /** Null for several commands. */
+  entry: EntryId | null | undefined;
+}

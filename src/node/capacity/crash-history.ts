@@ -11,6 +11,7 @@
 import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
+import type { ApplyMarks } from "../base/skips.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 import type { StoreSize } from "./store-size.ts";
@@ -29,12 +30,6 @@ export interface Crash {
    * entries were applied together.
    */
   readonly entry?: { readonly index: number; readonly term: number };
-}
-
-/** Set while a state machine applies commands. An instance that the platform ends meanwhile leaves it set. */
-export interface ApplyMarks {
-  /** Null for several commands. */
-  entry: NonNullable<Crash["entry"]> | null | undefined;
 }
 
 /** The size at which a storage turned out to be full, although its configured limit is higher. */

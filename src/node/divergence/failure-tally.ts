@@ -16,8 +16,10 @@ import type { FailureSum } from "./note.ts";
 export interface TallyRecord extends FailureSum {
   /** The last entry that it covers. 0.10.0 applies entries without counting them. */
   readonly index: number;
-  /** The last command without effect, or 0. */
-  readonly lastFailed: number;
+  /** The entry that a check has to cover: the last command without effect, or any entry while the sum is new. */
+  readonly dueIndex: number;
+  /** Set until a check has given this sum the origin of the others. */
+  readonly isNew?: true | undefined;
 }
 
 const maxRecent = 1024;
@@ -29,8 +31,8 @@ export class FailureTally {
   private knownAfter: number;
 
   constructor(stored: TallyRecord | undefined, stateIndex: number) {
-    this.record =
-      stored?.index === stateIndex ? stored : { origin: stateIndex, value: 0, index: stateIndex, lastFailed: 0 };
+    const fresh = { origin: stateIndex, value: 0, index: stateIndex, dueIndex: stateIndex };
+    this.record = stored?.index === stateIndex ? stored : { ...fresh, ...(stateIndex > 0 && { isNew: true }) };
     this.knownAfter = stateIndex;
   }
 
@@ -41,23 +43,20 @@ export class FailureTally {
   count({ index, term }: EntryId): void {
     const hash = new Checksum();
     hash.add(encodeText(String(index)));
-    const { value, lastFailed } = this.record;
-    this.record = { ...this.record, value: (value + hash.value) >>> 0, lastFailed: Math.max(lastFailed, index) };
+    const { value, dueIndex } = this.record;
+    this.record = { ...this.record, value: (value + hash.value) >>> 0, dueIndex: Math.max(dueIndex, index) };
     if (this.recent.size === maxRecent) this.knownAfter = this.recent.keys().next().value ?? index;
     this.recent.set(index, term);
   }
 
   reached(index: number): void {
-    this.record = { ...this.record, index };
+    this.record = { ...this.record, index, ...(this.record.isNew && { dueIndex: index }) };
   }
 
   /** Continues with the majority's sum. @param own this node's sum at the same entry */
   adopt(agreed: FailureSum, own: FailureSum): void {
-    this.record = {
-      ...this.record,
-      origin: agreed.origin,
-      value: (this.record.value - own.value + agreed.value) >>> 0,
-    };
+    const value = (this.record.value - own.value + agreed.value) >>> 0;
+    this.record = { ...this.record, origin: agreed.origin, value, isNew: undefined };
   }
 
   /** Returns the term of a command that is known to have had no effect. */

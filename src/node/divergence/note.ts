@@ -87,8 +87,8 @@ export interface Note {
   /** The dispute for which the sender refuses its callers. */
   readonly dispute?: Dispute;
   readonly skips?: readonly Skip[];
-  /** The last command that had no effect on the sender, until a check has covered it. */
-  readonly failedIndex?: number;
+  /** See `TallyRecord.dueIndex`. Missing once a check has covered that entry. */
+  readonly dueIndex?: number;
   /** The entry at which a node of 0.10.0 has thrown, and waits for a skip. */
   readonly failure?: { readonly index: number };
   /** `RaftLog.committedRules`, for a peer whose log a snapshot is going to replace. */
@@ -107,7 +107,7 @@ export function encodeNote(note: Note): string {
 /** Leaves out what is invalid, or from a later release. */
 export function decodeNote(text: string): Note {
   if (text === emptyNote) return {};
-  const { check, report, isDivergent, dispute, skips, failure, failedIndex, rules } = fieldsIn(
+  const { check, report, isDivergent, dispute, skips, failure, dueIndex, rules } = fieldsIn(
     parseJson(encodeText(text)),
   );
   return {
@@ -117,7 +117,7 @@ export function decodeNote(text: string): Note {
     ...(isDispute(dispute) && { dispute }),
     ...(Array.isArray(skips) && { skips: skips.filter(isSkip) }),
     ...(isFailure(failure) && { failure }),
-    ...(isCount(failedIndex) && { failedIndex }),
+    ...(isCount(dueIndex) && { dueIndex }),
     ...(isCount(rules) && { rules }),
   };
 }
