@@ -9,8 +9,17 @@
 
 import type { Sql, SqlRow } from "./sql.ts";
 import { machineTables } from "./definitions.ts";
-import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
-import type { Value } from "./insert-rows.ts";
+import { continuing } from "./digest-pass.ts";
+import {
+  decodePosition,
+  encodePosition,
+  isExact,
+  type Position,
+  readKey,
+  rowsFrom,
+  startOf,
+} from "./digest-position.ts";
+import { joined } from "./exact.ts";
 import { keptResultsTable } from "./own-names.ts";
 import { RowHash } from "./row-hash.ts";
 import { quoted, readSchema, readShape } from "./table-shape.ts";
@@ -32,19 +41,6 @@ export interface DigestPart {
  */
 export type AddRelated = (hash: RowHash, table: string, rows: readonly SqlRow[]) => void;
 
-type KeyValue = Exclude<Exact, RawText | null>;
-
-/**
- * Where a part begins. Usually `skipped` is 0, and the part begins after the row with this key. But a key can be too
- * long for a header, or have a value that JSON can't express. Then `key` is the beginning of that key or an earlier
- * key, and the part begins `skipped` rows from there.
- */
-interface Position {
-  readonly table: string;
-  readonly key: readonly KeyValue[];
-  readonly skipped: number;
-}
-
 export interface Shape {
   readonly table: string;
   readonly key: readonly string[];
@@ -65,8 +61,6 @@ export interface Shape {
 const bytesPerRow = 512;
 /** The most columns of a table, and of the result of a statement (Durable Objects docs, "Limits"). */
 const maxColumns = 100;
-/** The most characters or bytes of a key that a position may have, because it travels in a header. */
-const maxKeyLength = 128;
 const selectColumns = "SELECT name, pk FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY pk, name";
 
 /**
@@ -108,7 +102,7 @@ export function digestShapes(
   let work = 0;
   for (const shape of shapes.filter(({ table }) => table >= start.table)) {
     const { table } = shape;
-    const position = table === start.table ? start : { table, key: [], skipped: 0 };
+    const position = table === start.table ? start : startOf(table);
     if (work >= maxWork) return end(encodePosition(position));
     const read = readRows(sql, shape, position, maxWork - work);
     hash.add(table);
@@ -118,7 +112,11 @@ export function digestShapes(
     work += read.work;
     const last = read.rows.at(-1);
     if (last === undefined || read.isLast) continue;
-    return end(encodePosition(positionAfter(sql, shape, position, read.rows.length, last)));
+    const [count, key] = [read.rows.length, shape.key.map((column) => last[fieldOf(column)])];
+    const lastKey = key.every(isExact) ? key : readKey(sql, shape.key, position, count - 1);
+    const following = shapes[shapes.indexOf(shape) + 1];
+    const next = continuing(sql, shape.key, position, count, lastKey) ?? (following && startOf(following.table));
+    return end(next === undefined ? "" : encodePosition(next));
   }
   return end("");
 }
@@ -209,94 +207,4 @@ function fieldOf(column: string): string {
 /** A number has no size here: a snapshot may turn 1 into 1.0, and all nodes must end a part at the same row. */
 function sizeOf(column: string): string {
   return `iif(typeof(${quoted(column)}) IN ('text', 'blob'), octet_length(${quoted(column)}), 0)`;
-}
-
-/** A statement from its `FROM` on. The limit and the offset follow its values. */
-function rowsFrom(key: readonly string[], position: Position): { source: string; values: readonly Value[] } {
-  const values: Value[] = [];
-  const operator = position.skipped === 0 ? ">" : ">=";
-  const begins = position.key.length === 0 ? "1" : compared(key, operator, position.key, values);
-  const table = quoted(position.table);
-  // Without its table, a name in `ORDER BY` first means a column of the result.
-  const order = key.map((column) => `${table}.${quoted(column)}`).join(", ");
-  return { source: `FROM ${table} WHERE ${begins} ORDER BY ${order} LIMIT ? OFFSET ?`, values };
-}
-
-/** @param count the number of rows from `start` to `last` */
-function positionAfter(sql: Sql, { table, key }: Shape, start: Position, count: number, last: SqlRow): Position {
-  const read = key.map((column) => last[fieldOf(column)]);
-  const lastKey: readonly Exact[] = read.every(isExact) ? read : readKey(sql, key, start, count - 1);
-  const skippedBefore = start.skipped === 0 && start.key.length > 0 ? 1 : start.skipped;
-  const byOffset = { ...start, skipped: skippedBefore + count };
-  if (!lastKey.every(isKeyValue)) return byOffset;
-  const beginning = beginningOf(lastKey);
-  if (beginning === null) return { table, key: lastKey, skipped: 0 };
-  // The count below can miss rows with null in their keys, so it might not advance.
-  if (encodePosition({ ...start, key: beginning }) === encodePosition(start)) return byOffset;
-  const values: Value[] = [];
-  const between = `${compared(key, ">=", beginning, values)} AND ${compared(key, "<=", lastKey, values)}`;
-  const statement = `SELECT count(*) AS count FROM ${quoted(table)} WHERE ${between}`;
-  const [counted] = sql.exec<{ count: number }>(statement, ...values).toArray();
-  return { table, key: beginning, skipped: counted?.count ?? 0 };
-}
-
-/** JavaScript rounds large integers, and replaces invalid UTF-8. */
-function isExact(value: SqlRow[string] | undefined): value is SqlRow[string] {
-  if (typeof value === "number") return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
-  return typeof value === "string" ? !value.includes("\uFFFD") : value !== undefined;
-}
-
-function readKey(sql: Sql, key: readonly string[], start: Position, offset: number): readonly Exact[] {
-  const { source, values } = rowsFrom(key, start);
-  const columns = key.map((column) => ({ name: quoted(column), affinity: "numeric" as const }));
-  return readExact(sql, columns, source, [...values, 1, start.skipped + offset]).flat();
-}
-
-/** No comparison with null is true, and JSON has neither infinity nor invalid texts. */
-function isKeyValue(value: Exact): value is KeyValue {
-  return typeof value === "number" ? Number.isFinite(value) : value !== null && !(value instanceof RawText);
-}
-
-/** The beginning of a long key. Null for a short one. */
-function beginningOf(values: readonly KeyValue[]): readonly KeyValue[] | null {
-  let left = maxKeyLength;
-  for (const [at, value] of values.entries()) {
-    if (typeof value === "number" || typeof value === "bigint") continue;
-    const length = typeof value === "string" ? value.length : value.byteLength;
-    if (length > left) return [...values.slice(0, at), value.slice(0, left)];
-    left -= length;
-  }
-  return null;
-}
-
-/** Compares the first columns of a key with `other`, and adds the parameters to `values`. */
-function compared(key: readonly string[], operator: string, other: readonly KeyValue[], values: Value[]): string {
-  const placeholders = other.map((value) => placeholderOf(value, values));
-  return `(${listed(key.slice(0, other.length))}) ${operator} (${placeholders.join(", ")})`;
-}
-
-function listed(columns: readonly string[]): string {
-  return columns.map(quoted).join(", ");
-}
-
-function encodePosition({ table, key, skipped }: Position): string {
-  const values = key.map((value) => {
-    if (typeof value === "bigint") return { integer: String(value) };
-    return typeof value === "object" ? [...new Uint8Array(value)] : value;
-  });
-  return JSON.stringify([table, values, skipped]);
-}
-
-function decodePosition(text: string): Position {
-  if (text === "") return { table: "", key: [], skipped: 0 };
-  const [table, values, skipped] = JSON.parse(text) as [
-    string,
-    (number[] | number | string | { integer: string })[],
-    number,
-  ];
-  const key = values.map((value) => {
-    if (Array.isArray(value)) return new Uint8Array(value).buffer;
-    return typeof value === "object" ? BigInt(value.integer) : value;
-  });
-  return { table, key, skipped };
 }
