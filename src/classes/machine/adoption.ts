@@ -30,7 +30,10 @@ export function adoption(host: MethodsHost, sql: ClassSql): Adoption {
     host.capture.repeatMigration([]);
   };
   return {
-    restore: replace,
+    restore: (schema) => {
+      replace(schema);
+      sql.acceptSearches();
+    },
     move: ({ source, step, schema, residence }) => {
       if (schema === undefined) {
         throw new Error("Call guardMove(ctx) in the constructor of the plain class, or its values would stay behind.");

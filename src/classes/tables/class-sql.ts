@@ -30,6 +30,7 @@ import {
 } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { addsExisting, createsExisting, refuseSearchSettings, refuseVaryingRows } from "./schema-checks.ts";
+import { inexactSearches, refuseInexactSearches } from "./search-building.ts";
 import { asIndex, completionOf } from "./search-definitions.ts";
 import { redirected } from "./search-rows.ts";
 import {
@@ -117,6 +118,8 @@ export class ClassSql implements Sql {
   /** The tables that the code may have changed, when it has returned. */
   changed: readonly WatchedTable[] = [];
   private hasWritten = false;
+  /** The full-text indexes whose triggers were inexact before the first definition of this run, and may stay so. */
+  private inexact: readonly string[] | null = null;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
   private hasReplacing = false;
@@ -263,7 +266,13 @@ export class ClassSql implements Sql {
     return this.spoiled === null;
   }
 
+  /** Accepts the triggers that the tables have now. An export must be restored as it was stored. */
+  acceptSearches(): void {
+    this.inexact = inexactSearches(this.sql);
+  }
+
   private record(): void {
+    if (this.inexact !== null) refuseInexactSearches(this.sql, this.inexact);
     const migrates = this.changes === "tables" || this.hasDefined;
     this.changed = [...new Set([...this.changed, ...this.capture.record(!migrates)])];
     this.orphans = this.findOrphans(migrates ? this.capture.watch().tables : this.changed);
@@ -336,6 +345,7 @@ export class ClassSql implements Sql {
         );
       }
       refuseVaryingRows(statement, () => capture.watch());
+      if (this.inexact === null) this.acceptSearches();
       // SQLite drops nothing while rows are still to be read.
       if (tokens[0]?.key === "drop") this.cursors.close();
       const cursor = this.pragmas.inDefinition(statement, () =>

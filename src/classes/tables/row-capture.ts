@@ -11,7 +11,7 @@
  * table that refers to itself. Unlike in SQLite, no cascade of `DROP TABLE` runs the triggers of that table.
  */
 
-import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../support/sql/definitions.ts";
+import { keyIndexes, readSequences, settingSequence } from "../../support/sql/definitions.ts";
 import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../support/sql/own-names.ts";
 import { cutPrefixes } from "../../support/sql/table-cut.ts";
 import { listed, quoted } from "../../support/sql/table-shape.ts";
@@ -39,6 +39,7 @@ import {
 import { repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { countInserted, statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { withSamples } from "./samples.ts";
+import { buildSearch, hasPartialSearch, isFollowed } from "./search-building.ts";
 import { keysToIndex, minIndexedRows } from "./searched-keys.ts";
 import { mayVary, readStatements, replaces, type Statement } from "../../support/sql/statement.ts";
 import {
@@ -131,6 +132,8 @@ export class RowCapture {
     createFence(sql);
     this.lastWrite = new LastWrite(sql);
     recorder.beforeWrite = () => this.lastWrite.hold();
+    // Even the first query must not find the rows that a snapshot or 0.10.0 has indexed.
+    if (hasPartialSearch(sql)) this.watch();
   }
 
   /** Call it before code of the class may write, outside of a transaction that is undone. Returns whether it has created anything. */
@@ -376,8 +379,7 @@ export class RowCapture {
       sql.exec("PRAGMA defer_foreign_keys = OFF");
       sql.exec("PRAGMA legacy_alter_table = OFF");
     }
-    this.watchAll(this.watch());
-    for (const search of this.watch().searches) sql.exec(rebuilding(search));
+    this.watchAll(this.watch(), true);
   }
 
   /**
@@ -396,7 +398,8 @@ export class RowCapture {
     return [...before.map((one) => changeOf(one)), ...changes, ...after.map((one) => changeOf(one))];
   }
 
-  private watchAll(schema: WatchedSchema): void {
+  /** @param isMigrated whether the rows may have changed without their full-text indexes */
+  private watchAll(schema: WatchedSchema, isMigrated = false): void {
     const all = (notes: boolean): readonly string[] =>
       schema.tables.flatMap((table) => triggersOn(this.sql, table, schema, notes));
     const wanted = all(this.isNoting === true);
@@ -407,6 +410,7 @@ export class RowCapture {
       this.dropTriggers(own);
       for (const trigger of wanted) this.sql.exec(trigger);
     }
+    for (const rule of schema.rules) if (isMigrated || !isFollowed(rule, present)) buildSearch(this.sql, rule);
     this.only = null;
   }
 

@@ -29,6 +29,7 @@ import {
   type TableShape,
 } from "../../support/sql/table-shape.ts";
 import { joined } from "../../support/sql/exact.ts";
+import { hasContent, isWhole, readSearchRule, type SearchRule, selectionOf } from "../../support/sql/search-rule.ts";
 import { folded, type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
@@ -91,6 +92,8 @@ export interface WatchedSchema {
   readonly counting: readonly string[];
   /** The full-text indexes. */
   readonly searches: readonly string[];
+  /** What each of them has of its table. */
+  readonly rules: readonly SearchRule[];
   /**
    * The full-text indexes that the class has created as FTS5 tables with their own rows (`search-rows.ts`). The names
    * are case-folded, as SQLite compares them.
@@ -146,8 +149,13 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
     counting: countingTables(entries),
     searches: searches.map(({ name }) => name),
+    rules: rulesIn(entries),
     writtenSearches: writtenSearchesIn(searches),
   };
+}
+
+export function rulesIn(entries: readonly SchemaEntry[]): readonly SearchRule[] {
+  return entries.filter(hasContent).map((search) => readSearchRule(search, entries));
 }
 
 export function writtenSearchesIn(entries: readonly SchemaEntry[]): readonly string[] {
@@ -162,15 +170,17 @@ export function writtenSearchesIn(entries: readonly SchemaEntry[]): readonly str
 export function triggersOn(
   sql: Sql,
   table: WatchedTable,
-  { entries, tables, hasReactions }: WatchedSchema,
+  { rules, tables, hasReactions, writtenSearches }: WatchedSchema,
   notes: boolean,
 ): readonly string[] {
-  const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
+  const searches = rules.filter(({ content }) => content === folded(table.name));
   const triggers = [
     ...(notes ? noting(table, convertedKeys(table, tables)) : []),
     ...guarding(table),
     ...(notes || hasReactions ? mentioning(sql, table) : []),
-    ...searches.flatMap((search) => indexing(sql, search, table, notes && hasRowsTable(search))),
+    ...searches.flatMap((search) =>
+      indexing(sql, search, table, notes && writtenSearches.includes(folded(search.name))),
+    ),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
 }
@@ -326,15 +336,18 @@ function mentioning(sql: Sql, { name, generated }: WatchedTable): readonly strin
  *
  * @param followsClass whether the index also follows the statements of the class, whose next query expects their rows
  */
-function indexing(sql: Sql, search: SchemaEntry, content: WatchedTable, followsClass: boolean): readonly string[] {
+function indexing(sql: Sql, search: SearchRule, content: WatchedTable, followsClass: boolean): readonly string[] {
   const found = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", search.name).toArray();
   const columns = found.map(({ name }) => name);
-  const indexed = [optionOf(search, "content_rowid") ?? "rowid", ...columns];
+  const indexed = [search.rowid, ...columns];
   const values = (row: string): string => listed(indexed, row);
   const name = quoted(search.name);
-  const add = `INSERT INTO ${name} (rowid, ${listed(columns)}) VALUES (${values("NEW.")});`;
+  const passing = (row: string, first = ""): string =>
+    isWhole(search) ? `VALUES (${first}${values(`${row}.`)})` : `SELECT ${first}${selectionOf(search, row)}`;
+  const add = `INSERT INTO ${name} (rowid, ${listed(columns)}) ${passing("NEW")};`;
   const command = `INSERT INTO ${name} (${name}, rowid, ${listed(columns)})`;
-  const remove = `${command} VALUES ('delete', ${values("OLD.")});`;
+  const remove = `${command} ${passing("OLD", "'delete', ")};`;
+  const sources = isWhole(search) ? indexed : [...new Set([...indexed, ...search.sources])];
   const [table, indexes] = [quoted(content.name), `(SELECT indexes FROM ${modeTable})`];
   const isOfClass = `EXISTS (SELECT 1 FROM ${notesTable})`;
   const on = `ON ${table} WHEN ${followsClass ? `ifnull(${indexes}, ${isOfClass})` : indexes} = 1`;
@@ -350,6 +363,6 @@ function indexing(sql: Sql, search: SchemaEntry, content: WatchedTable, followsC
     `AFTER INSERT ${on} BEGIN ${add} END`,
     `AFTER DELETE ${on} BEGIN ${remove} END`,
     // `UPDATE OF` would miss generated columns.
-    `AFTER UPDATE ${on} AND (${joined(indexed.map(differs), "OR")}) BEGIN ${remove} ${add} END`,
+    `AFTER UPDATE ${on} AND (${joined(sources.map(differs), "OR")}) BEGIN ${remove} ${add} END`,
   ];
 }

@@ -11,17 +11,17 @@ import {
   backwardKeys,
   dropDefinitions,
   keyIndexes,
-  rebuilding,
   settingSequence,
   withoutForeignKeyChecks,
 } from "../../support/sql/definitions.ts";
 import { insertExact } from "../../support/sql/exact.ts";
+import { filling, hasContent, readSearchRule } from "../../support/sql/search-rule.ts";
 import { quoted, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { read } from "../calls/object-calls.ts";
 import { returnedIn } from "../codec/call-codec.ts";
 import { decodeValue } from "../codec/values.ts";
-import { hasOwnRows, isSearch, plainSchema, rowsTableOf } from "../tables/search-rows.ts";
+import { hasOwnRows, plainSchema, rowsTableOf } from "../tables/search-rows.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import {
   type ExportAnswer,
@@ -143,7 +143,7 @@ function insertRows(sql: Sql, table: string, page: Page): void {
 /** Triggers come last, because the rows already have their effects. */
 function completing(schema: readonly SchemaEntry[]): readonly string[] {
   return [
-    ...schema.filter((entry) => isSearch(entry) && !hasOwnRows(entry)).map(({ name }) => rebuilding(name)),
+    ...schema.filter(hasContent).flatMap((entry) => filling(readSearchRule(entry, schema))),
     ...schema.filter(({ type }) => type === "trigger").map((entry) => entry.sql),
   ];
 }

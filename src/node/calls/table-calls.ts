@@ -16,6 +16,7 @@ import { copyRows, readRowsPage } from "../tables/row-pages.ts";
 import { InvalidScan } from "../tables/row-scan.ts";
 import { listTables } from "../tables/shown-tables.ts";
 import { readSchema } from "../../support/sql/table-shape.ts";
+import { IndexedRows } from "../../support/sql/indexed-rows.ts";
 import { VirtualRows } from "../../support/sql/virtual-rows.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { type AnsweredBy, headersOf, nodeless, refuse, resultParts } from "../base/answers.ts";
@@ -79,10 +80,13 @@ function read(
 }
 
 function outlineOf(sql: Sql): Outline {
-  const ordinary = readDefinitions(sql, [...machineTables(sql).filter(isShownName), ...readSetAside(sql)]);
+  const partial = IndexedRows.of(sql);
+  const ordinary = readDefinitions(sql, [...machineTables(sql).filter(isShownName), ...readSetAside(sql)], partial);
   const copies = readSchema(sql).flatMap((entry) => (storesRows(entry) ? new VirtualRows(sql, entry) : []));
   return [
-    ...ordinary,
+    ...ordinary.map((one) =>
+      one === ordinary.at(-1) ? { ...one, indexes: [...one.indexes, ...partial.flatMap(({ script }) => script)] } : one,
+    ),
     ...copies.map(({ table, definition, unloading }) => ({ table, definition, indexes: unloading })),
   ];
 }

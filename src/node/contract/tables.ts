@@ -6,7 +6,8 @@ import type { CommittedCommand } from "./command.ts";
 /**
  * For choosing what the nodes compare. With or without these hooks, tables and their snapshots have these limits:
  * - A name that the library uses is refused. All but `snapshot_definitions` begin with `raft_`.
- * - An FTS5 index of another table is built anew from that. An FTS5 table with its own rows and an R*Tree are copied in one
+ * - An FTS5 index of another table is built anew from the rows that it had, with the texts that your triggers pass to
+ *   it. Without triggers, these are the texts of the table. An FTS5 table with its own rows and an R*Tree are copied in one
  *   step, which needs time and space for their rows. A contentless FTS5 table can't be copied, and is refused.
  * - Snapshots can change the text in `sqlite_schema`, the order in which an R*Tree returns rows, and `rowsWritten` of a virtual
  *   table or of several statements that call `changes()`.

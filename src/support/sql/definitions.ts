@@ -127,8 +127,19 @@ const creatingSequences = [
 /** Takes the statements of a state without tables. */
 const placeholder = "raft_cut_ (no table)";
 
-/** Leaves out the virtual tables that store rows, each of which needs `VirtualRows`. */
-export function readDefinitions(sql: Sql, tables: readonly string[], schema = readSchema(sql)): readonly Definition[] {
+/**
+ * Leaves out the virtual tables that store rows, each of which needs `VirtualRows`.
+ *
+ * @param copies further virtual tables that the caller copies itself
+ */
+export function readDefinitions(
+  sql: Sql,
+  tables: readonly string[],
+  copies: readonly { readonly entry: SchemaEntry }[] = [],
+): readonly Definition[] {
+  const schema = readSchema(sql).filter(
+    ({ type, name }) => type !== "table" || copies.every(({ entry }) => entry.name !== name),
+  );
   const rest = [
     ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
     // Once a full-text index `x` exists, SQLite refuses a view or trigger with a name such as `x_content`.

@@ -18,7 +18,7 @@ export class VirtualRows {
   /** The text after the name in `CREATE TABLE`. */
   readonly definition: string;
   private readonly sql: Sql;
-  private readonly entry: SchemaEntry;
+  readonly entry: SchemaEntry;
   private readonly columns: readonly string[];
 
   constructor(sql: Sql, entry: SchemaEntry) {

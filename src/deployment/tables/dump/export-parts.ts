@@ -2,7 +2,8 @@
 
 import { exportFormats, ExportInput } from "../../../group/backups/export-frames.ts";
 import { readExportPages } from "../../../classes/transfer/export-pages.ts";
-import { type Definition, isVirtual, optionOf, rebuilding, settingSequence } from "../../../support/sql/definitions.ts";
+import { type Definition, isVirtual, settingSequence } from "../../../support/sql/definitions.ts";
+import { filling, hasContent, readSearchRule } from "../../../support/sql/search-rule.ts";
 import { decodePage, definitionsIn, definitionsTable } from "../../../support/sql/page-codec.ts";
 import { quoted, type SchemaEntry } from "../../../support/sql/table-shape.ts";
 import { tokensOf } from "../../../support/sql/tokens.ts";
@@ -92,8 +93,7 @@ function definitionsOf(schema: readonly SchemaEntry[]): readonly DumpPart[] {
     if (type === "table" && !isVirtual(entry)) {
       return { table: name, definition: sql.slice(tokensOf(sql)[2]?.end), indexes: [] };
     }
-    const isIndex = isVirtual(entry) && (optionOf(entry, "content") ?? "") !== "";
-    return { statements: isIndex ? [sql, rebuilding(name)] : [sql] };
+    return { statements: [sql, ...(hasContent(entry) ? filling(readSearchRule(entry, schema)) : [])] };
   });
 }
 
