@@ -87,8 +87,10 @@ export function readSearchRule(search: SchemaEntry, schema: readonly SchemaEntry
       (add) => inserts.length > 0 && inserts.every((one) => String(valuesOf(one)) !== String(valuesOf(add))),
     ) ??
     // Nothing in a row shows that such a trigger has removed it.
-    exits.find(({ removal, again }) => entering === undefined && again.length === 0 && anyOf([removal]) === undefined)
-      ?.removal;
+    exits.find(
+      ({ removal, again }) =>
+        adds.length > 0 && entering === undefined && again.length === 0 && anyOf([removal]) === undefined,
+    )?.removal;
   return {
     name: search.name,
     content: optionOf(search, "content") ?? "",

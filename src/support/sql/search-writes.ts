@@ -93,8 +93,9 @@ class TriggerReader {
       from === undefined || (from[0]?.value === this.content && from.length <= 3 && split(from, ",").length === 1);
     const isPlain = verb?.key === "values" ? closingOf(source, 0) === source.length - 1 : verb?.key === "select";
     const hasClauses = source.some(({ key, depth }) => depth === 0 && clauses.has(key));
-    if (isSkippable || !isPlain || !isOwnRow || hasClauses || items.length !== columns.length)
+    if (isSkippable || !isPlain || !isOwnRow || hasClauses || items.length !== columns.length) {
       return this.written("other", []);
+    }
     const values = new Map(columns.map((column, at) => [column, this.expression(items[at] ?? [], alias)]));
     return { ...this.written("add", where, alias), values };
   }
@@ -181,8 +182,9 @@ function findsRow(condition: Tokens, search: SchemaEntry): boolean {
 function conjunctsOf(tokens: Tokens): readonly Tokens[] {
   if (tokens.length === 0) return [];
   const isEnclosed = tokens[0]?.key === "(" && closingOf(tokens, 0) === tokens.length - 1;
-  if (isEnclosed && !["select", "with", "values"].includes(tokens[1]?.key ?? ""))
+  if (isEnclosed && !["select", "with", "values"].includes(tokens[1]?.key ?? "")) {
     return conjunctsOf(tokens.slice(1, -1));
+  }
   let [cases, isBetween] = [0, false];
   const joints: number[] = [];
   for (const [at, { key, depth }] of tokens.entries()) {

@@ -277,6 +277,7 @@ describe("a snapshot of a user's state machine", () => {
     const begin = () => start([plain, search]);
     const [sender, receiver] = [begin(), begin()];
     sender.run("INSERT INTO t (v) VALUES ('some words')");
+    sender.run("INSERT INTO search (search) VALUES ('rebuild')");
     copy(sender, receiver);
     expect(receiver.run("SELECT v FROM search('words')")).toMatchObject({ rows: [{ v: "some words" }] });
   });

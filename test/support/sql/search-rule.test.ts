@@ -81,10 +81,11 @@ test.each(seeds)(
     await copy.update();
     for (let call = 0; call < 12; call += 1) {
       if (call === 4) nodes = [bySnapshot(nodes[0]!, new Blog(program)), nodes[0]!];
-      if (call === 8)
+      if (call === 8) {
         nodes = nodes.map(({ sql, index }) =>
           Object.assign(new ClassNode(new Blog(program), { sql, version: 2 }), { index }),
         );
+      }
       for (const { sql } of nodes) expect(found(sql)).toEqual(found(plain));
       const statements = [...drawWrites(random, 3), ...postSearches];
       expect(nodes[0]!.apply(write("run", statements), {}, nodes.slice(1))).toMatchObject({
@@ -146,10 +147,12 @@ const inexact = [
 ];
 
 test.each(inexact)("a class can't define a trigger %s, but one that has it goes on", (trigger) => {
-  const [text = ""] = triggers(trigger);
-  const refused = new ClassNode(new Blog([...tables, text])).apply(write("run", [])) as { readonly error?: unknown };
+  const [text = "", adding = ""] = triggers(trigger, `AFTER INSERT ON posts BEGIN ${add} END`);
+  const refused = new ClassNode(new Blog([...tables, text, adding])).apply(write("run", [])) as {
+    readonly error?: unknown;
+  };
   expect(String(refused.error)).toMatch(/trigger keeps_0 .* Leave out the option content/);
-  const { sql } = new ClassNode(new Blog(tables));
+  const { sql } = new ClassNode(new Blog([...tables, adding]));
   sql.exec(withQuietTrigger(readStatements(text)[0]!));
   const stored = new ClassNode(new Blog(tables), { sql, version: 2 });
   expect(stored.apply(write("run", [posts, "SELECT id FROM later"]))).toMatchObject({ value: [[], []] });
