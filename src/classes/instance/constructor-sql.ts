@@ -11,7 +11,7 @@ import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import type { SqlHost } from "../tables/class-sql.ts";
 import { withinFence } from "../tables/fence.ts";
-import { ReadCursor } from "../tables/read-cursor.ts";
+import { ReadCursor } from "../../support/sql/read-cursor.ts";
 import { redirected } from "../tables/search-rows.ts";
 import { addsColumn, readStatements, type Statement } from "../../support/sql/statement.ts";
 

@@ -11,7 +11,7 @@ import type { Value } from "../../support/sql/insert-rows.ts";
 import type { SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { lacksDefinition } from "../earlier-releases/missed-definitions.ts";
 import { withinFence } from "../tables/fence.ts";
-import { ReadCursor, skipRows } from "../tables/read-cursor.ts";
+import { ReadCursor, skipRows } from "../../support/sql/read-cursor.ts";
 import type { Statement } from "../../support/sql/statement.ts";
 import { StoredValues } from "../tables/stored-values.ts";
 import type { StorageScope } from "./class-storage.ts";

@@ -9,7 +9,7 @@
  * and a second instance serves reads.
  */
 
-import type { LastingPragmas } from "../tables/class-pragmas.ts";
+import type { LastingPragmas } from "../../support/sql/pragmas.ts";
 
 export class Instance {
   /** Empty until the constructor has returned. */

@@ -16,7 +16,7 @@ import { modeTable } from "../tables/fence.ts";
 import { type Change, changeOf, maxChangeBytes } from "../tables/recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import { hasRowsTable, rowsTableOf } from "../tables/search-rows.ts";
-import { refuseLongSearches } from "../tables/searched-keys.ts";
+import { refuseLongSearches } from "../../support/sql/key-searches.ts";
 import { valuesTable, valueStatements } from "../tables/stored-values.ts";
 import { refersToItself, type WatchedTable } from "../tables/watched-schema.ts";
 import { deleteMarks, writeMark } from "../base/marks.ts";

@@ -12,13 +12,14 @@ import { quoted, readSchema } from "../../support/sql/table-shape.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import type { Sql, SqlRow } from "../../support/sql/sql.ts";
-import { ClassPragmas, type SegmentPragmas, type Frame } from "./class-pragmas.ts";
+import { Pragmas, type SegmentPragmas, within } from "../../support/sql/pragmas.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "../../support/sql/orphans.ts";
-import { OpenCursors } from "./open-cursors.ts";
-import { ReadCursor } from "./read-cursor.ts";
-import { hasActions, mayHaveFailedInAction } from "./reach.ts";
+import { OpenCursors } from "../../support/sql/open-cursors.ts";
+import { ReadCursor } from "../../support/sql/read-cursor.ts";
+import { hasActions } from "../../support/sql/key-actions.ts";
+import { mayHaveFailedInAction } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import {
   failureOf,
@@ -126,7 +127,7 @@ export class ClassSql implements Sql {
   readonly cursors: OpenCursors;
   private refuseCall: ((error: Error) => void) | null = null;
   private hasResumedWrite = false;
-  readonly pragmas: ClassPragmas;
+  readonly pragmas: Pragmas;
   private readonly runner: Runner;
   /** Why the whole call must be undone, even if the code goes on. */
   private spoiled: string | null = null;
@@ -141,7 +142,7 @@ export class ClassSql implements Sql {
     this.capture = capture;
     this.runner = runner;
     this.cursors = new OpenCursors(sql, runner);
-    this.pragmas = new ClassPragmas(sql);
+    this.pragmas = new Pragmas(sql);
     this.changes = changes;
     this.isWrapped = object?.isWrapped === true;
     this.mayDefine = changes === "rows" && this.isWrapped;
@@ -361,7 +362,7 @@ export class ClassSql implements Sql {
     this.hasWritten = true;
     try {
       const [cursor, notes] = capture.write(statement, frame === null ? change : null, () =>
-        this.within(frame, () => new ReadCursor(open(), this.cursors.unread)),
+        within(this.sql, frame, () => new ReadCursor(open(), this.cursors.unread)),
       );
       cursor.rowsWritten -= notes;
       if (tokens.some(({ value }) => value === "sqlite_sequence")) this.refuseOtherSequences();
@@ -374,19 +375,6 @@ export class ClassSql implements Sql {
         this.spoiled ??= `FAIL can leave the action of a foreign key half done, so the call is undone. Use ABORT. ${String(error)}`;
       }
       throw error;
-    }
-  }
-
-  /**
-   * Runs a write between the statements of its frame, which imitate the class's pragmas. Only this node needs them,
-   * because the others get the resulting rows.
-   */
-  private within<Result>(frame: Frame | null, write: () => Result): Result {
-    try {
-      for (const text of frame?.before ?? []) this.sql.exec(text);
-      return write();
-    } finally {
-      for (const text of frame?.after ?? []) this.sql.exec(text);
     }
   }
 

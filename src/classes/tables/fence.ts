@@ -9,6 +9,7 @@
  */
 
 import { isOwnName } from "../../support/sql/own-names.ts";
+import { connectionSettings } from "../../support/sql/pragmas.ts";
 import { literal } from "../../support/sql/table-shape.ts";
 import { type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";
@@ -28,13 +29,6 @@ const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
 const beforeNames = new Set(
   "into update from table index trigger view on to references exists . replace ignore fail abort rollback".split(" "),
 );
-/** Pragmas that a class may not set. They would stay with one node's connection, and change what its statements do. */
-const settings = new Set([
-  "case_sensitive_like",
-  "ignore_check_constraints",
-  "recursive_triggers",
-  "reverse_unordered_selects",
-]);
 const checks = new Set(["pragma_quick_check", "pragma_foreign_key_check", "pragma_table_list"]);
 const beforeSources = new Set(["from", "join", "in", ",", ".", "("]);
 const fenced = new WeakMap<Statement, Statement>();
@@ -85,7 +79,7 @@ function refuseChanges({ tokens }: Statement): void {
 }
 
 function refuseSettings({ tokens }: Statement): void {
-  const setting = tokens.find(({ value }, at) => settings.has(value) && at < tokens.length - 1);
+  const setting = tokens.find(({ value }, at) => connectionSettings.has(value) && at < tokens.length - 1);
   if (setting === undefined) return;
   throw new Error(
     `PRAGMA ${setting.value} can't be set in a replicated object, because it would reach one node only. ` +

@@ -11,8 +11,9 @@
 import { shadowEnds } from "../../support/sql/definitions.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../support/sql/tokens.ts";
-import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "../../support/sql/statement.ts";
-import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { actingParents, assignedIn, withTriggers, writtenTable, writtenTables } from "../../support/sql/key-actions.ts";
+import { makesJson, replaces, type Statement } from "../../support/sql/statement.ts";
+import { isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */
 export function withViews(tokens: readonly Token[], { entries }: WatchedSchema): readonly Token[] {
@@ -71,47 +72,9 @@ export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): bo
   );
 }
 
-/** Whether foreign keys change other rows when a row of this table is deleted, or gets another key. */
-export function hasActions(parent: string, schema: WatchedSchema, event: "delete" | "update"): boolean {
-  return childrenOf(parent, schema).some(({ definition }) => {
-    const tokens = tokensOf(definition);
-    return tokens.some(({ key }, at) => {
-      if (key !== event || !["cascade", "set"].includes(tokens[at + 1]?.key ?? "")) return false;
-      return (
-        tokens[tokens.findLastIndex((token, position) => position < at && token.key === "references") + 1]?.value ===
-        parent
-      );
-    });
-  });
-}
-
-/** The tables for whose rows the statement may run the actions of foreign keys. */
-export function actingParents(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
-  const writes = withTriggers(statement, schema);
-  const isReplacing = writes.some(replaces);
-  return schema.tables.filter((table) => {
-    const name = folded(table.name);
-    const own = writes.filter((tokens) => writtenTable(tokens) === name);
-    if (own.length === 0) return false;
-    const deletes =
-      isReplacing || replaces(tokensOf(table.definition)) || own.flat().some(({ key }) => key === "delete");
-    const keys = new Set([...table.uniqueColumns, "rowid", "_rowid_", "oid"].map(folded));
-    const moves = own.some((tokens) => assignedIn(tokens).some((column) => keys.has(column)));
-    return (deletes && hasActions(name, schema, "delete")) || (moves && hasActions(name, schema, "update"));
-  });
-}
-
 /** The tables whose rows the statement may change. */
 export function changedBy(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
   return actingParents(statement, schema).length > 0 ? schema.tables : writtenTables(statement, schema);
-}
-
-/**
- * The tables that the statement and its triggers write to. Unlike `changedBy`, it ignores the actions of foreign keys.
- */
-export function writtenTables(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
-  const targets = withTriggers(statement, schema).map(writtenTable);
-  return schema.tables.filter(({ name }) => targets.includes(folded(name)));
 }
 
 /**
@@ -159,37 +122,4 @@ export function replacedUnseen(statement: Statement, schema: WatchedSchema): rea
     // The trigger can give the row other unique values.
     return own.filter((tokens) => assignedIn(tokens).length > 0).length > 1;
   });
-}
-
-/** Returns the tokens of the statement, and of each statement in the triggers of the tables to which they write. */
-function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readonly (readonly Token[])[] {
-  const found = [tokens];
-  const triggers = new Set(entries.filter(({ type }) => type === "trigger"));
-  for (const some of found) {
-    const target = writtenTable(some);
-    for (const trigger of triggers) {
-      if (folded(trigger.tbl_name) !== target) continue;
-      triggers.delete(trigger);
-      found.push(...bodyOf(tokensOf(trigger.sql)));
-    }
-  }
-  return found;
-}
-
-/** The table or view to which a statement writes. */
-export function writtenTable(tokens: readonly Token[]): string | undefined {
-  return tokens[writtenPosition(tokens)]?.value;
-}
-
-/** The names on the left of the assignments of `SET`. */
-function assignedIn(tokens: readonly Token[]): readonly string[] {
-  const names: string[] = [];
-  let side: "outside" | "left" | "right" = "outside";
-  for (const { key, value, depth } of tokens) {
-    if (depth === 0 && (key === "set" || (key === "," && side === "right"))) side = "left";
-    else if (depth === 0 && key === "=" && side === "left") side = "right";
-    else if (depth === 0 && (key === "where" || key === "returning")) side = "outside";
-    else if (side === "left") names.push(value);
-  }
-  return names;
 }

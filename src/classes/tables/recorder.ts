@@ -9,7 +9,7 @@ import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { failureOf } from "../base/replicated-class.ts";
 import { clockMark, readStatements } from "../../support/sql/statement.ts";
-import { skipRows } from "./read-cursor.ts";
+import { skipRows } from "../../support/sql/read-cursor.ts";
 import { decodeValue } from "../codec/values.ts";
 import { type Change, changeOf } from "./change.ts";
 

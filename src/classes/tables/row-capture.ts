@@ -19,7 +19,7 @@ import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { failureOf } from "../base/replicated-class.ts";
-import type { Frame } from "./class-pragmas.ts";
+import type { Frame } from "../../support/sql/pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
 import { readEdits } from "./noted-rows.ts";

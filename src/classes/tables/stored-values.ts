@@ -11,7 +11,7 @@ import { compareBytes } from "../../support/bytes/compare.ts";
 import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import { decodeValue, encodeForPut } from "../codec/values.ts";
 import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../earlier-releases/earlier-values.ts";
-import { openIterator } from "./open-iterator.ts";
+import { openIterator } from "../../support/sql/open-iterator.ts";
 
 export const valuesTable = "replicated_values";
 

@@ -193,11 +193,6 @@ export function refersToItself({ name, parents }: WatchedTable): boolean {
   return parents.includes(folded(name));
 }
 
-/** The tables that refer to this one, whose name is as SQLite compares it. */
-export function childrenOf(parent: string, { tables }: WatchedSchema): readonly WatchedTable[] {
-  return tables.filter(({ parents }) => parents.includes(parent));
-}
-
 /** SQLite takes a table with such a name for a part of the full-text index, although the index has none. No copy would have it. */
 export function refuseShadowNames(entries: readonly SchemaEntry[]): void {
   for (const search of entries.filter(isVirtual)) {

@@ -8,7 +8,7 @@
  */
 
 import { type InContext, presentRun, runAs } from "../sandbox/late-code.ts";
-import { openIterator } from "../tables/open-iterator.ts";
+import { openIterator } from "../../support/sql/open-iterator.ts";
 import type { Life } from "./life.ts";
 
 /** @param ctx is shared by all instances, and finds their code by its async context */

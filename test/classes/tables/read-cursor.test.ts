@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ClassNode, TestClass, write } from "../class-node.ts";
-import { ReadCursor } from "../../../src/classes/tables/read-cursor.ts";
+import { ReadCursor } from "../../../src/support/sql/read-cursor.ts";
 
 class Files extends TestClass {
   create() {

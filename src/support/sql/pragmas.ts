@@ -1,24 +1,23 @@
 /**
- * Imitates the pragmas that a class sets, for the length of its call or the life of its instance.
+ * Imitates the pragmas that a class or a state machine sets, for the length of its call or the life of its instance.
  *
  * A migration often runs `PRAGMA foreign_keys = OFF` before it rebuilds a table. We can't pass that to SQLite. The
- * class shares the connection with its node, where the setting would outlast the call, and no other node would have it.
- * So `ClassSql` gives each such pragma to this class, which only stores its value. It then puts statements with the
- * same effect around each write or definition of the class. Those are its "frame".
+ * user's code shares the connection with its node, where the setting would outlast the call, and no other node would have it.
+ * So `Pragmas` only stores the value of each such pragma. It then puts statements with the same effect around each write
+ * or definition of that code. Those are its "frame".
  *
  * In a plain object, a pragma lasts until the object restarts. So a wrapped class keeps its pragmas from one call to
  * the next.
  */
 
-import { type ForeignKey, keyIndexes } from "../../support/sql/definitions.ts";
-import type { Value } from "../../support/sql/insert-rows.ts";
-import { listed, literal, mentionOfRow, quoted } from "../../support/sql/table-shape.ts";
-import { folded } from "../../support/sql/tokens.ts";
-import type { Sql } from "../../support/sql/sql.ts";
-import { actingParents, writtenTables } from "./reach.ts";
-import { type Statement, tableAfter } from "../../support/sql/statement.ts";
-import { keysTo, parentColumns, refuseLongSearches } from "./searched-keys.ts";
-import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import { type ForeignKey, keyIndexes } from "./definitions.ts";
+import type { Value } from "./insert-rows.ts";
+import { listed, literal, mentionOfRow, quoted } from "./table-shape.ts";
+import { folded } from "./tokens.ts";
+import type { Sql } from "./sql.ts";
+import { actingParents, childrenOf, type KeyedSchema, type KeyedTable, writtenTables } from "./key-actions.ts";
+import { type Statement, tableAfter } from "./statement.ts";
+import { keysTo, parentColumns, refuseLongSearches } from "./key-searches.ts";
 
 /**
  * The statements that run before and after a statement of the class. If that statement is a definition, every node runs
@@ -31,6 +30,14 @@ export interface Frame {
 
 const defaults = { foreign_keys: true, defer_foreign_keys: false, legacy_alter_table: false };
 type Name = keyof typeof defaults;
+
+/** The other pragmas that stay with a connection, and change what its statements do. Each is off at first. */
+export const connectionSettings: ReadonlySet<string> = new Set([
+  "case_sensitive_like",
+  "ignore_check_constraints",
+  "recursive_triggers",
+  "reverse_unordered_selects",
+]);
 
 /** The pragmas that stay with the instance of a wrapped class, and so apply to its later calls. */
 export type LastingPragmas = { [Kept in Exclude<Name, "defer_foreign_keys">]?: boolean };
@@ -50,20 +57,20 @@ const actionMark = "raft_action_for ";
 let explained = 0;
 
 /**
- * The pragmas of one run of a class's code. SQLite ignores `foreign_keys = OFF` within a transaction, and each call is
+ * The pragmas of one run of a user's code. SQLite ignores `foreign_keys = OFF` within a transaction, and each call is
  * one. So we defer the checks and then discard them, and temporary triggers skip the actions of foreign keys.
  *
  * A pragma takes effect at once. Only `lasting` carries it beyond the run. It does not take an `OFF` that a plain
  * object would have ignored because it had an open transaction.
  */
-export class ClassPragmas {
+export class Pragmas {
   /** Whether checks have been deferred, so that they are due at the end of the call. */
   hasDeferred = false;
   /** Whether a statement has written without foreign keys, so that they need not hold at the end. */
   hasIgnoredKeys = false;
   /** Whether a plain object would have an open transaction, as it has after a write. SQLite then ignores `foreign_keys = OFF`. */
   isUncommitted = false;
-  /** Null unless the class is wrapped. */
+  /** Null for a `Replicated` class. */
   private lasting: LastingPragmas | null = null;
   private hasSwitchedOff = false;
   /** Whether a transaction of the class has begun without foreign keys. SQLite would not switch them on in it. */
@@ -116,14 +123,10 @@ export class ClassPragmas {
   }
 
   /** Returns the statement to run in place of this pragma. */
-  take({ text, tokens }: Statement): string {
-    const at = tokens.findIndex(({ key }) => key === "pragma") + 1;
-    const [first, ...rest] = tokens.slice(tokens[at + 1]?.key === "." ? at + 2 : at);
-    if (first === undefined || !Object.hasOwn(defaults, first.value)) return text;
-    const name = first.value as Name;
-    const value = rest.find(({ key }) => !["=", "(", "+"].includes(key))?.value;
-    if (value === undefined) return `SELECT ${Number(this.values[name])} AS ${name}`;
-    const isOn = ["on", "yes", "true"].includes(value) || Number(value) > 0;
+  take(statement: Statement): string {
+    const { name, isOn } = settingOf(statement);
+    if (!isImitated(name)) return statement.text;
+    if (isOn === undefined) return `SELECT ${Number(this.values[name])} AS ${name}`;
     if (name !== "foreign_keys" || !this.staysOff) this.choose(name, isOn);
     return "SELECT 1 WHERE 0";
   }
@@ -182,7 +185,7 @@ export class ClassPragmas {
    * that the statement itself writes, a trigger can't skip the actions alone. There, and for other classes, the
    * triggers abort the statement.
    */
-  frameOfWrite(statement: Statement, schema: WatchedSchema): Frame | null {
+  frameOfWrite(statement: Statement, schema: KeyedSchema): Frame | null {
     if (this.hasForeignKeys) return null;
     this.hasIgnoredKeys = true;
     const parents = actingParents(statement, schema).map(({ name }) => folded(name));
@@ -209,13 +212,13 @@ export class ClassPragmas {
   }
 
   /** With foreign keys off, a plain object writes to a table whose parent is missing. Here they are only deferred, so SQLite refuses. */
-  explainMissingParent(error: unknown, schema: WatchedSchema): void {
+  explainMissingParent(error: unknown, schema: KeyedSchema): void {
     if (this.hasForeignKeys) return;
     advise(error, (missing) => childrenOf(missing, schema).length > 0, "create a table before those that refer to it");
   }
 
   /** Returns the triggers that skip all updates and deletions in these tables. */
-  private keepingRows(tables: readonly WatchedTable[]): readonly string[] {
+  private keepingRows(tables: readonly KeyedTable[]): readonly string[] {
     return tables.flatMap(({ name }) => [
       `BEFORE UPDATE ON ${quoted(name)} BEGIN SELECT RAISE(IGNORE);${mentionOfRow(this.sql, name)} END`,
       `BEFORE DELETE ON ${quoted(name)} BEGIN SELECT RAISE(IGNORE); END`,
@@ -239,7 +242,7 @@ export class ClassPragmas {
   }
 
   /** Returns what makes each node run this definition by the present pragmas. */
-  frameOf(statement: Statement, schema: () => WatchedSchema): Frame {
+  frameOf(statement: Statement, schema: () => KeyedSchema): Frame {
     const dropped = this.hasForeignKeys ? undefined : tableAfter("drop", statement);
     if (dropped !== undefined) {
       this.hasIgnoredKeys = true;
@@ -275,6 +278,29 @@ export class ClassPragmas {
 
   private get defers(): boolean {
     return this.values.defer_foreign_keys || !this.hasForeignKeys;
+  }
+}
+
+/** The name of a pragma, and its argument as a switch if it has one. */
+export function settingOf({ tokens }: Statement): { readonly name: string; readonly isOn: boolean | undefined } {
+  const at = tokens.findIndex(({ key }) => key === "pragma") + 1;
+  const [first, ...rest] = tokens.slice(tokens[at + 1]?.key === "." ? at + 2 : at);
+  const value = rest.find(({ key }) => !["=", "(", "+"].includes(key))?.value;
+  const isOn = value === undefined ? undefined : ["on", "yes", "true"].includes(value) || Number(value) > 0;
+  return { name: first?.value ?? "", isOn };
+}
+
+export function isImitated(name: string): name is Name {
+  return Object.hasOwn(defaults, name);
+}
+
+/** Runs a statement between those of its frame. */
+export function within<Result>(sql: Sql, frame: Frame | null, run: () => Result): Result {
+  try {
+    for (const text of frame?.before ?? []) sql.exec(text);
+    return run();
+  } finally {
+    for (const text of frame?.after ?? []) sql.exec(text);
   }
 }
 

@@ -1,14 +1,13 @@
 /**
- * Keeps the cursors that the code of a class has opened during one call, so that none stays open after it.
+ * Keeps the cursors that a class or a state machine has opened during one call, so that none stays open after it.
  *
  * A user's method can read the first row of a query and return. The statement then stays open on the node's connection,
  * and SQLite refuses to drop any table, as a snapshot or a migration must. Some runtimes have no way to close a cursor.
- * So `ClassSql` registers each cursor here, and `close` ends the remaining ones by reading them to their end, or by
+ * So each cursor is registered here, and `close` ends the remaining ones by reading them to their end, or by
  * making them fail.
  */
 
-import type { Sql, SqlRow } from "../../support/sql/sql.ts";
-import type { Runner } from "../base/steps.ts";
+import type { Sql, SqlRow } from "./sql.ts";
 import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 
 /**
@@ -34,6 +33,11 @@ const manyCursors = 1000;
 const maxAheadBytes = 16_000_000;
 
 type Unfinished = Pick<ReadCursor<SqlRow>, "abandon" | "readAhead">;
+
+interface Runner {
+  /** Runs work, and then undoes its writes. */
+  undone(work: () => unknown): unknown;
+}
 
 export class OpenCursors {
   readonly unread: UnreadRows = { bytes: 0 };

@@ -12,7 +12,7 @@
  * reading beyond those rows throws an error.
  */
 
-import type { SqlRow, SqlValue } from "../../support/sql/sql.ts";
+import type { SqlRow, SqlValue } from "./sql.ts";
 import { openIterator } from "./open-iterator.ts";
 
 /** The memory that is counted for each buffered value, in addition to its text or bytes. */
