@@ -16,6 +16,7 @@ import { ExportCalls } from "./calls/export-calls.ts";
 import { RescueCalls } from "./calls/rescue-calls.ts";
 import { Undoing, type UndoingHost } from "./failures/undoing.ts";
 import { MachineGuard } from "./guard/machine-guard.ts";
+import { rewriteStoredTriggers } from "./guard/rollbacks.ts";
 import { BackupNotices } from "./snapshot/backup-notices.ts";
 import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
 
@@ -49,8 +50,12 @@ export class MachineApplication implements Application {
   open(sql: Sql): OpenState {
     const snapshots = this.snapshotsOver(sql);
     const guard = (this.guard ??= new MachineGuard(this.host.ctx.storage, (head) => this.refusedWrite(head)));
-    const createMachine = (): HostedMachine =>
-      snapshots.createMachine((own, world) => guard.create(own, this.create, world));
+    const createMachine = (): HostedMachine => {
+      const { sql: machineSql } = snapshots.machineSql;
+      // Within the start, this would count as a migration.
+      this.host.ctx.storage.transactionSync(() => rewriteStoredTriggers(machineSql));
+      return snapshots.createMachine((own, world) => guard.create(own, this.create, world), guard.over(machineSql));
+    };
     const renew = (): HostedMachine => {
       snapshots.undone();
       return createMachine();
@@ -88,7 +93,12 @@ export class MachineApplication implements Application {
     const { ctx, lifecycle } = this.host;
     // The node records the crash with its entry, so that a repetition shows as a pause.
     const abort = (reason: string): void => (lifecycle.running?.node ?? ctx).abort(reason);
-    return new MachineSnapshots(sql, (work) => ctx.storage.transactionSync(work), abort);
+    const exec: Sql["exec"] = (text, ...bindings) => {
+      // A read in steps can have a cursor open between two turns.
+      if (/^DROP (?:TABLE|INDEX)/.test(text)) this.guard?.releaseCursors();
+      return sql.exec(text, ...bindings);
+    };
+    return new MachineSnapshots({ exec }, (work) => ctx.storage.transactionSync(work), abort);
   }
 
   private noticesOf({ identity, node, isMember, nowMs, arm }: BuiltNode): BackupNotices | undefined {

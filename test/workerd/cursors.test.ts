@@ -131,3 +131,11 @@ test("a view that is too large to compile leaves the node's transaction intact",
   });
   expect(await object.exec("INSERT INTO v0 (c0) VALUES (1) RETURNING c0")).toEqual([[1]]);
 });
+
+test("an allocation above SQLite's limit fails its statement, and leaves the node's transaction intact", async () => {
+  const object = lab(crypto.randomUUID(), ({ sql }) => sql.exec(tables));
+  const counting = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3600)";
+  const list = `${counting} SELECT jsonb_group_array(printf('%.1000c', 'x')) FROM n, jobs`;
+  await expect(object.exec(`INSERT INTO done VALUES (1); ${list}`)).rejects.toThrow("SQLITE_NOMEM");
+  expect(await object.exec("SELECT json(jsonb_group_array(id)) FROM done")).toEqual([["[]"]]);
+});

@@ -24,6 +24,8 @@ class Faults {
   poison: string | null = null;
   /** Replaces members of the state machines of numbers that start. */
   members: Partial<StateMachine> = {};
+  /** The statements that the state machines of numbers run at each start. */
+  startSql: readonly string[] = [];
   private readonly failing = new Set<string>();
   private readonly spoiling = new Set<string>();
   /** Each call in these groups is made twice, the second time after the response to the first. */
@@ -116,6 +118,7 @@ class Faults {
     this.down.clear();
     this.poison = null;
     this.members = {};
+    this.startSql = [];
     this.refusedCalls = 0;
   }
 }

@@ -7,6 +7,7 @@
  */
 
 import { hasSequences } from "../../support/sql/definitions.ts";
+import { noteLargeRead, tryLargeRead } from "../../support/sql/large-reads.ts";
 import { isOwnName } from "../../support/sql/own-names.ts";
 import { quoted, readSchema } from "../../support/sql/table-shape.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
@@ -305,9 +306,11 @@ export class ClassSql implements Sql {
     const isFirstWrite = !this.pragmas.isUncommitted && (kind === "write" || kind === "define");
     const open = (chosen = text): SqlStorageCursor<Row> => {
       try {
+        tryLargeRead(this.sql, statement, values);
         return this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
       } catch (error) {
         this.platformError = error;
+        noteLargeRead(statement, error);
         if (isFirstWrite) this.pragmas.firstWriteFailed(chosen, values);
         throw error;
       }

@@ -38,8 +38,8 @@ export interface UndoingHost {
   failed(index: number, error: unknown): void;
 }
 
-/** A row that is too large, or a conflict whose resolution is `ROLLBACK` (workerd, 2027-01). */
-const endsTransaction = /\bSQLITE_(?:TOOBIG|CONSTRAINT)/;
+/** A row or an allocation that is too large, or a conflict whose resolution is `ROLLBACK` (workerd, 2027-01). */
+const endsTransaction = /\bSQLITE_(?:TOOBIG|NOMEM|CONSTRAINT)/;
 /** For this long, a command that equals a fatal one fails without being run. Its caller's retries would each end every node. */
 const fatalMs = 30_000;
 /** What an isolate remembers for each node. A trigger can put a user's text into the message. */

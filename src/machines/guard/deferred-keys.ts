@@ -52,8 +52,6 @@ export class DeferredKeys {
 
   /** Called after each command, also after one that was undone. */
   reset(): void {
-    // The pragma would last for the later commands of this turn.
-    if (this.defersAll) this.host.sql.exec(endingDeferral);
     [this.hasWritten, this.defersAll] = [false, false];
   }
 

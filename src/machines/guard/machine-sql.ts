@@ -36,7 +36,7 @@ export const writingWords: ReadonlySet<string> = new Set(["into", "update", "del
  * The errors that every node gets alike: the triggers of a cut can't cause them, and do not change which rows remain
  * after them.
  */
-const commonError = /constraint failed|SQLITE_CONSTRAINT|syntax error|no such |already exists/;
+const commonError = /constraint failed|SQLITE_CONSTRAINT|SQLITE_CORRUPT_VTAB|syntax error|no such |already exists/;
 
 /** The library has refused what a state machine did. Its command fails even if it catches this error. */
 export class RefusedUse extends Error {}

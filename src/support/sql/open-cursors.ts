@@ -7,7 +7,7 @@
  * making them fail.
  */
 
-import type { Sql, SqlRow } from "./sql.ts";
+import type { Sql, SqlCursor, SqlRow } from "./sql.ts";
 import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 
 /**
@@ -41,7 +41,7 @@ interface Runner {
 
 export class OpenCursors {
   readonly unread: UnreadRows = { bytes: 0 };
-  private readonly open = new Set<Iterable<unknown>>();
+  private readonly open = new Set<SqlCursor<SqlRow>>();
   /** The cursors that have read ahead, and have more rows. */
   private readonly unfinished: Unfinished[] = [];
   /** The other cursors with unread rows, if the class may await the outside and then go on reading them. */
@@ -53,6 +53,10 @@ export class OpenCursors {
   constructor(sql: Sql, runner: Runner) {
     this.sql = sql;
     this.runner = runner;
+  }
+
+  get areOpen(): boolean {
+    return this.open.size > 0;
   }
 
   /**
@@ -113,7 +117,9 @@ export class OpenCursors {
   close(): void {
     for (const cursor of [...this.unfinished.splice(0), ...this.lasting]) cursor.abandon();
     this.lasting.clear();
-    const long = [...this.open].filter((cursor) => !tryClose(cursor) && endsWithin(cursor, manyUnreadRows) === false);
+    // SQLite opens no savepoint beside a write that has rows left.
+    const most = (cursor: SqlCursor<SqlRow>): number => (cursor.rowsWritten > 0 ? Infinity : manyUnreadRows);
+    const long = [...this.open].filter((cursor) => !tryClose(cursor) && endsWithin(cursor, most(cursor)) === false);
     this.open.clear();
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.

@@ -50,12 +50,17 @@ export function tryClose(cursor: Iterable<unknown> & { close?(): void }): boolea
 }
 
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
-  readonly columnNames: string[];
   rowsWritten: number;
   /** The rows beyond `maxBytes`, which the platform's cursor still has. */
   rest: Iterator<SqlValue[]> | null;
   /** Called when the platform's cursor has no more rows. */
   onEnd: (() => unknown) | null = null;
+  /** Called when the platform's cursor has thrown. */
+  onError: ((error: unknown) => void) | null = null;
+  /** Reads the platform's cursor. Most are only asked for `toArray`, which needs neither this iterator nor the names. */
+  private readonly source = { next: () => (this.iterator ??= this.cursor.raw()[Symbol.iterator]()).next() };
+  private iterator: Iterator<SqlValue[]> | undefined;
+  private names: string[] | undefined;
   private readonly cursor: SqlStorageCursor<Row>;
   /** The rows that were read ahead, in reverse order, so that `pop` returns the next one. */
   private readonly rows: SqlValue[][] = [];
@@ -63,11 +68,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
 
   /** @param maxBytes missing if the statement must end now, as one with `RETURNING` must */
   constructor(cursor: SqlStorageCursor<Row>, unread: UnreadRows = { bytes: 0 }, maxBytes?: number) {
-    this.columnNames = cursor.columnNames;
     this.cursor = cursor;
     this.unread = unread;
-    this.rest = cursor.raw()[Symbol.iterator]();
-    this.readAhead(maxBytes);
+    this.rest = this.source;
+    if (maxBytes !== 0) this.readAhead(maxBytes);
     if (maxBytes === undefined && this.readOn() !== undefined) {
       skipRows(cursor.raw());
       this.rest = tooManyReturned;
@@ -91,6 +95,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     } finally {
       this.rows.reverse();
     }
+  }
+
+  get columnNames(): string[] {
+    return (this.names ??= this.cursor.columnNames);
   }
 
   get rowsRead(): number {
@@ -128,7 +136,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   toArray(): Row[] {
-    return [...this];
+    if (this.rows.length > 0 || this.rest !== this.source) return [...this];
+    const rows = this.reporting(() => this.cursor.toArray());
+    this.end();
+    return rows;
   }
 
   one(): Row {
@@ -156,12 +167,23 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   private readOn(): SqlValue[] | undefined {
-    const next = this.rest?.next();
-    if (next?.done === true) {
-      this.rest = null;
-      this.onEnd?.();
-    }
+    const next = this.reporting(() => this.rest?.next());
+    if (next?.done === true) this.end();
     return next?.value as SqlValue[] | undefined;
+  }
+
+  private reporting<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      this.onError?.(error);
+      throw error;
+    }
+  }
+
+  private end(): void {
+    this.rest = null;
+    this.onEnd?.();
   }
 
   private named(row: readonly SqlValue[]): Row {

@@ -38,7 +38,7 @@ function start(sql: NodeSql, first: readonly Step[]): (steps: readonly Step[]) =
     };
     return { apply, query: (bytes) => bytes };
   };
-  const machine = new MachineStart({ sql, machineSql: sql, transaction }, null).run((own, world) =>
+  const machine = new MachineStart({ sql, machineSql: guard.over(sql), transaction }, null).run((own, world) =>
     guard.create(own, create, world),
   );
   return (given) => {
@@ -235,4 +235,12 @@ test("a command fails before the commit exactly if a plain SQLite could not comm
   });
   expect(failures.length).toBeGreaterThan(24);
   expect(failures.length).toBeLessThan(108);
+});
+
+test("a start that defers its foreign keys fails if it leaves an orphan, unless it has switched them off", () => {
+  const tables = "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (id REFERENCES p)";
+  const starting = (pragma: string) => () =>
+    start(new NodeSql(), stepsOf([tables, pragma, "INSERT INTO c VALUES (1)"]));
+  expect(starting("PRAGMA defer_foreign_keys = ON")).toThrow("FOREIGN KEY");
+  expect(starting("PRAGMA foreign_keys = OFF")).not.toThrow();
 });
