@@ -7,6 +7,10 @@
 
 import type { Chance } from "./chance.ts";
 import type { Lender } from "./global-patch.ts";
+import { followingNow, letClocksFollowNow } from "./other-clocks.ts";
+import { isPoolOfRandomInt } from "./random-int.ts";
+
+letClocksFollowNow();
 
 /** Both are asked at each use. */
 export interface World {
@@ -19,11 +23,17 @@ export interface World {
 export function lendTimeAndChance(loan: Lender, world: World): void {
   const now = (): number => world.timeMs();
   loan.lend(Date, "now", now);
+  const date = followingNow(Date);
+  if (date !== Date) {
+    loan.swap(Date.prototype, "constructor", date);
+    loan.swap(globalThis, "Date", date);
+  }
   loan.lend(performance, "now", now);
   loan.lend(Math, "random", () => world.chance(false).number());
   loan.lend(crypto, "randomUUID", () => world.chance(true).uuid());
   loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
-    if (view !== null) world.chance(true).draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+    if (view === null || isPoolOfRandomInt(view)) return view;
+    world.chance(true).draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
     return view;
   });
 }

@@ -1,10 +1,10 @@
 /**
  * Sets the clocks of an isolate ahead, while timers and the platform's alarms keep running in real time.
  *
- * Loading this module patches `Date` and `performance.now`, so that they add the skipped time, `clockState.aheadMs`.
+ * Loading this module patches `Date.now`, `performance.now` and the other clocks, so that they add the skipped time, `clockState.aheadMs`.
  */
 
-import { intercept } from "../../../node/sandbox/global-patch.ts";
+import { letClocksFollowNow, letConstructorsFollowNow } from "../../../node/sandbox/other-clocks.ts";
 import { type ClockState, stateGlobal } from "./state.ts";
 
 export const clockState = (Reflect.get(globalThis, stateGlobal) as ClockState | undefined) ?? { aheadMs: 0, nodes: {} };
@@ -12,9 +12,8 @@ export const clockState = (Reflect.get(globalThis, stateGlobal) as ClockState | 
 const [readDate, readPerformance] = [Date.now, performance.now.bind(performance)];
 Date.now = () => readDate() + clockState.aheadMs;
 performance.now = () => readPerformance() + clockState.aheadMs;
-intercept(globalThis, "Date", (real, args) =>
-  args.length === 0 && clockState.aheadMs > 0 ? real(readDate() + clockState.aheadMs) : real(...args),
-);
+letClocksFollowNow();
+letConstructorsFollowNow();
 
 /**
  * Converts the times that the platform keeps. After a jump of a month, it would fire an alarm for `Date.now() + 1000` a
