@@ -9,6 +9,7 @@ import type { Node } from "../node/node.ts";
 import type { ApplicationHost } from "../node/node-object.ts";
 import { transferPath } from "../node/protocol/machine-exports.ts";
 import { awaitsImport } from "../node/protocol/membership.ts";
+import { earlyMessage } from "../node/protocol/stream.ts";
 import { BucketRegistrar } from "../node/registry/registrar.ts";
 import type { Identity, NodeName } from "../node/storage/storage.ts";
 import type { Sql } from "../support/sql/sql.ts";
@@ -32,7 +33,8 @@ export class MachineApplication implements Application {
   /** The parts of the node that was built last. A Worker without a bucket for backups has no notices. */
   private notices: BackupNotices | undefined;
   private undoing: Undoing | undefined;
-  private hasRefusedWrite = false;
+  /** The kinds of slips that this instance has logged. */
+  private readonly logged = new Set<"write" | "message">();
 
   constructor(host: ApplicationHost, create: (sql: Sql) => HostedMachine) {
     const { lifecycle, ctx } = host;
@@ -49,7 +51,11 @@ export class MachineApplication implements Application {
 
   open(sql: Sql): OpenState {
     const snapshots = this.snapshotsOver(sql);
-    const guard = (this.guard ??= new MachineGuard(this.host.ctx.storage, (head) => this.refusedWrite(head)));
+    const guard = (this.guard ??= new MachineGuard(
+      this.host.ctx.storage,
+      (head) => this.refusedWrite(head),
+      () => this.refusedMessage(),
+    ));
     const createMachine = (): HostedMachine => {
       const { sql: machineSql } = snapshots.machineSql;
       // Within the start, this would count as a migration.
@@ -118,13 +124,21 @@ export class MachineApplication implements Application {
   private refusedWrite(head: string): void {
     const { lifecycle } = this.host;
     if (lifecycle.hasEnded) return;
-    if (!this.hasRefusedWrite) {
-      const { group = lifecycle.name, node = "" } = lifecycle.identity() ?? {};
-      const reason = `A write in a read, or after apply() has returned, as behind an await, is refused: ${head}`;
-      log({ event: "write_refused", group, node, reason });
-    }
-    this.hasRefusedWrite = true;
+    this.logOnce("write", `A write in a read, or after apply() has returned, as behind an await, is refused: ${head}`);
     if (lifecycle.running !== null) this.undoing?.blameWrite(head);
+  }
+
+  private refusedMessage(): void {
+    // Within `apply`, the node's own SQL would count as the command's.
+    queueMicrotask(() => this.logOnce("message", earlyMessage.reason));
+  }
+
+  private logOnce(kind: "write" | "message", reason: string): void {
+    const { lifecycle } = this.host;
+    if (lifecycle.hasEnded || this.logged.has(kind)) return;
+    this.logged.add(kind);
+    const { group = lifecycle.name, node = "" } = lifecycle.identity() ?? {};
+    log({ event: "write_refused", group, node, reason });
   }
 
   private undoingHost({ group, node, groupId, storageId }: Identity, renew: () => HostedMachine): UndoingHost {

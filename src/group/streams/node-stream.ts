@@ -7,7 +7,7 @@
  */
 
 import { internalHeader, type MemberSpecification } from "../../node/protocol/calls.ts";
-import { storagesHeader } from "../../node/protocol/stream.ts";
+import { earlyMessage, storagesHeader } from "../../node/protocol/stream.ts";
 import { encodeBase64Url } from "../../support/bytes/base64.ts";
 import { smallBytes } from "../../support/memory/memory.ts";
 import { pause } from "../../support/time/time.ts";
@@ -124,6 +124,11 @@ export class NodeStream {
   /** The term of the node at its last message. 0 if it has not changed since the stream began. */
   get term(): number {
     return this.parts.note ?? 0;
+  }
+
+  /** Whether the node has ended the stream because `apply` wrote to it. */
+  get isRefused(): boolean {
+    return this.parts.note === earlyMessage.note;
   }
 
   /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */

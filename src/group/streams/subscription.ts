@@ -6,6 +6,7 @@
  */
 
 import type { Consistency, ReadBounds } from "../../node/protocol/calls.ts";
+import { earlyMessage } from "../../node/protocol/stream.ts";
 import type { Slot } from "../../support/memory/slots.ts";
 import { Backoff } from "../../support/time/time.ts";
 import { ApiError } from "../base/errors.ts";
@@ -43,7 +44,7 @@ export interface SubscribeOptions extends SubscribeRequest {
 
 /**
  * The messages in order, without loss or repetition if `resume` returns the right request. Ends when the state machine or the
- * caller ends the stream. Throws an `ApiError` if no node serves it for `maxBreakMs`. Call `next` only after its last call
+ * caller ends the stream. Throws an `ApiError` if no node serves it for `maxBreakMs`, or if `apply` writes to it. Call `next` only after its last call
  * has returned.
  */
 export interface MessageStream extends AsyncIterableIterator<Uint8Array> {
@@ -104,6 +105,10 @@ export class ResumingStream implements MessageStream {
       if (message instanceof Uint8Array) {
         this.brokenSinceMs = null;
         return { done: false, value: message };
+      }
+      if (this.stream.isRefused && !this.over) {
+        this.stop();
+        throw new ApiError("read_failed", earlyMessage.reason, { position: this.position });
       }
       if (message === "ended") this.stop();
       else await Promise.race([this.resume(), this.stopped.promise]);

@@ -30,9 +30,11 @@ export interface Sink {
   readonly storages?: string | undefined;
   /**
    * Sends one message. A string is sent as text if the connection distinguishes text from bytes.
-   * It needs at least one byte.
+   * It needs at least one byte. In `apply` it sends nothing, and the stream ends with an error. Use `publish`.
    */
   write(message: Uint8Array | string): void;
+  /** Ends the stream with the error for a message from `apply`. It calls no code of the state machine within the turn. @internal */
+  refuse?(): void;
   /** Ends the stream. Call nothing after it. */
   end(): void;
   /**

@@ -19,7 +19,10 @@ import type { CommittedCommand } from "./command.ts";
  *   sender's space with a descending primary key or foreign keys, and grow by the defaults of added columns.
  */
 export interface TableHooks {
-  /** The only tables that the nodes compare. Missing: all. Snapshots and exports have all tables in any case. */
+  /**
+   * The only tables that the nodes compare. Missing: all. Snapshots and exports have all tables in any case. A command after which
+   * the state machine has no table fails, unless this list is empty.
+   */
   readonly tables?: readonly string[] | undefined;
 
   /**

@@ -83,6 +83,16 @@ export const limitedMark = "limited.";
  */
 export const endsAtHeader = "x-raft-ends-at-ms";
 
+/**
+ * The end of a subscription to which `apply` has written. A WebSocket closes with the reason, which may have 123 bytes. A streamed
+ * response has the note before its end mark. No term has that number, and a Worker of 0.10.0 sees a plain end.
+ */
+export const earlyMessage = {
+  note: 0,
+  reason:
+    "The state machine called sink.write() in apply(), whose command may be undone. Send messages from publish().",
+} as const;
+
 /** Request for a stream: the caller can decode `Sink.storages` in a message. A node of 0.10.0 sends them only then. */
 export const storagesHeader = "x-raft-storages";
 
