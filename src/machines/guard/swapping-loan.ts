@@ -28,6 +28,11 @@ export class SwappingLoan extends Loan {
     this.swap(owner, name, value);
   }
 
+  /** Like `replace`, for a value that works after the loan too. */
+  swap(owner: object, name: string, value: unknown): void {
+    this.define(owner, name, { value, writable: true });
+  }
+
   protected override define(owner: object, name: string, property: PropertyDescriptor): void {
     let holder = owner;
     let before = Object.getOwnPropertyDescriptor(holder, name);

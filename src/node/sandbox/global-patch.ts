@@ -9,7 +9,7 @@
 
 import { endLostRun } from "./lost-run.ts";
 
-export type Lender = Pick<Loan, "lend" | "replace" | "swap">;
+export type Lender = Pick<Loan, "lend" | "replace">;
 
 export class Loan {
   protected readonly undo: (() => void)[] = [];
@@ -48,11 +48,6 @@ export class Loan {
       return this.isOpen ? value : Reflect.get(owner, name);
     };
     this.define(owner, name, { get, set: (next: unknown) => void (value = next) });
-  }
-
-  /** Like `replace`, for a value that works after the loan too. */
-  swap(owner: object, name: string, value: unknown): void {
-    this.define(owner, name, { value, writable: true });
   }
 
   protected define(owner: object, name: string, property: PropertyDescriptor): void {

@@ -7,7 +7,7 @@
 
 import type { Chance } from "./chance.ts";
 import type { Lender } from "./global-patch.ts";
-import { followingNow, letClocksFollowNow } from "./other-clocks.ts";
+import { letClocksFollowNow } from "./other-clocks.ts";
 import { isPoolOfRandomInt } from "./random-int.ts";
 
 letClocksFollowNow();
@@ -19,15 +19,13 @@ export interface World {
   chance(isSecret: boolean): Chance;
 }
 
-/** Lets the clocks show the world's time, and random values follow from its chance. */
+/**
+ * Lets the clocks show the world's time, and random values follow from its chance. It leaves `new Date()` alone, because
+ * libraries recognize a date by the constructor that they have kept.
+ */
 export function lendTimeAndChance(loan: Lender, world: World): void {
   const now = (): number => world.timeMs();
   loan.lend(Date, "now", now);
-  const date = followingNow(Date);
-  if (date !== Date) {
-    loan.swap(Date.prototype, "constructor", date);
-    loan.swap(globalThis, "Date", date);
-  }
   loan.lend(performance, "now", now);
   loan.lend(Math, "random", () => world.chance(false).number());
   loan.lend(crypto, "randomUUID", () => world.chance(true).uuid());
