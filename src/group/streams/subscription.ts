@@ -106,7 +106,7 @@ export class ResumingStream implements MessageStream {
         this.brokenSinceMs = null;
         return { done: false, value: message };
       }
-      if (this.stream.isRefused && !this.over) {
+      if (this.stream.isRefused) {
         this.stop();
         throw new ApiError("read_failed", earlyMessage.reason, { position: this.position });
       }

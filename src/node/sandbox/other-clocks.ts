@@ -40,7 +40,8 @@ export function letClocksFollowNow(): void {
  * compares its own copy with the global then finds another class, so this is not for every Worker.
  */
 export function letConstructorsFollowNow(): void {
-  globalThis.Date = Date.prototype.constructor = followingNow(Date);
+  globalThis.Date = followingNow(Date);
+  Reflect.set(Date.prototype, "constructor", Date);
   intercept(globalThis, "File", (real, args) => {
     const [parts, name, options] = args as [unknown, unknown, { type?: string; lastModified?: number } | null];
     if (args.length < 2 || options?.lastModified !== undefined) return real(...args);

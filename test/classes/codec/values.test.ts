@@ -96,6 +96,11 @@ describe("the same world", () => {
     expect(first.slice(0, 2)).toEqual([1_000_000, 0]);
   });
 
+  test("shows the time of the call in `Temporal.Now`", () => {
+    const { Temporal } = globalThis as unknown as { Temporal: { Now: { instant(): { epochMilliseconds: number } } } };
+    expect(inSameWorld(moment, () => Temporal.Now.instant().epochMilliseconds)).toBe(moment.timeMs);
+  });
+
   test("has the real Date, by which libraries recognize dates", () => {
     expect(inSameWorld(moment, () => [Date, new Date().constructor])).toEqual([Date, Date]);
   });

@@ -15,7 +15,7 @@ const commandOf = (text: string) => ({ index: 1, term: 1, timeMs: 0, command: en
 function start(sql: NodeSql, isWrapped: boolean, more: Partial<StateMachine> = {}): StateMachine {
   const storage = { sql, transactionSync: sql.transaction.bind(sql) } as unknown as DurableObjectStorage;
   const create = (own: Sql): StateMachine => {
-    const run = (command: Uint8Array) => (own.exec(decoder.decode(command)).toArray(), new Uint8Array(0));
+    const run = (command: Uint8Array) => new Uint8Array(own.exec(decoder.decode(command)).toArray().length);
     const machine = {
       apply: (all) => all.map(({ command }) => run(command)),
       query: run,
@@ -47,8 +47,9 @@ test("a command is refused exactly if it leaves no table, whatever the batches a
       const after = new Set(tables);
       const texts = Array.from({ length: 1 + random.below(2) }, () => {
         const [verb, name] = [random.pick(["create", "drop", "drop", "other"]), random.pick(["a", "a", "b"] as const)];
-        if (verb === "other")
+        if (verb === "other") {
           return random.pick(["SELECT 1", "SELECT missing", "CREATE VIEW IF NOT EXISTS v AS SELECT 1"]);
+        }
         after[verb === "create" ? "add" : "delete"](name);
         return verb === "create" ? creating[name] : `DROP TABLE IF EXISTS ${name}`;
       });
@@ -60,8 +61,9 @@ test("a command is refused exactly if it leaves no table, whatever the batches a
     };
     let machine: StateMachine | undefined;
     for (let round = 0; round < 12; round += 1) {
-      if (machine === undefined || random.below(2) === 0)
+      if (machine === undefined || random.below(2) === 0) {
         machine = start(sql, isWrapped, isStateless ? { tables: [] } : {});
+      }
       const drawn = Array.from({ length: 1 + random.below(3) }, draw);
       const texts = drawn.map(([text]) => text);
       expect(apply(sql, machine, texts), `seed ${seed}: ${texts.join(" | ")}`).toEqual(

@@ -27,7 +27,10 @@ function feed(sql: Sql, closed: string[]): StateMachine {
     subscribe(request, sink) {
       sinks.set(sink, decode(request));
       sink.write("hello");
-      const close = (): void => void (closed.push(decode(request)), sinks.delete(sink));
+      const close = (): void => {
+        closed.push(decode(request));
+        sinks.delete(sink);
+      };
       return { resumption: () => request, close };
     },
   };
