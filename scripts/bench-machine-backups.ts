@@ -18,7 +18,7 @@ async function start(isPlanned: boolean): Promise<TestCluster> {
   const project = {
     name: "book",
     main: join(import.meta.dirname, "../scripts/bench/planned-machine.ts"),
-    compatibility_date: "2026-10-01",
+    compatibility_date: "2027-01-08",
     durable_objects: { bindings: [{ name: "BOOK", class_name: "BookNode" }] },
     migrations: [{ tag: "v1", new_sqlite_classes: ["BookNode"] }],
   };

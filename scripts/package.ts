@@ -24,7 +24,7 @@ const { dependencies, peerDependencies } = JSON.parse(readFileSync(resolve(proje
   readonly peerDependencies: { readonly wrangler: string };
 };
 
-const consumerSettings = 'name = "consumer"\nmain = "src/worker.ts"\ncompatibility_date = "2026-10-01"\n';
+const consumerSettings = 'name = "consumer"\nmain = "src/worker.ts"\ncompatibility_date = "2027-01-08"\n';
 /** Where the page says that its Worker is. */
 const consumerHost = "localhost:8788";
 

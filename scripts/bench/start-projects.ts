@@ -17,7 +17,7 @@ export interface Project {
   readonly write: (folder: string, root: string) => unknown;
 }
 
-const config = { name: "app", main: "src/worker.ts", compatibility_date: "2026-10-01" };
+const config = { name: "app", main: "src/worker.ts", compatibility_date: "2027-01-08" };
 const atRoot = { method: "POST", path: "/" };
 
 export const emptyProject: Project = {

@@ -39,11 +39,15 @@ export class Plain extends DurableObject {
 
 export const Waiting = replicate(Plain);
 
+declare const Temporal: { Now: { instant(): { epochMilliseconds: number } } };
+
 export default {
   async fetch(request, env): Promise<Response> {
     const [, binding = "", everyMs] = new URL(request.url).pathname.split("/");
     const namespace = env[binding];
-    if (namespace === undefined) return Response.json([Date.now(), new Date().getTime()]);
+    if (namespace === undefined) {
+      return Response.json([Date.now(), new Date().getTime(), Temporal.Now.instant().epochMilliseconds]);
+    }
     const object = binding === "Plain" ? namespace.getByName("one") : replicas(namespace).get("one");
     if (everyMs !== undefined) await object.start(Number(everyMs));
     return Response.json(await object.times());

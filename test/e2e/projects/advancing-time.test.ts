@@ -20,7 +20,7 @@ beforeAll(async () => {
   const settings = {
     name: "timed",
     main,
-    compatibility_date: "2026-10-01",
+    compatibility_date: "2027-01-08",
     durable_objects: { bindings: Object.entries(classes).map(([name, own]) => ({ name, class_name: own })) },
     migrations: [{ tag: "v1", new_sqlite_classes: Object.values(classes) }],
     vars: { RAFT_MEMBERS: [{ id: "n1" }, { id: "n2" }, { id: "n3" }] },
@@ -48,7 +48,7 @@ test("a key lasts until its TTL of a month has passed, and an open watch sees it
   await cluster.advance(minute);
   expect(await raft.getText("trial", { consistency: "stale", maxStalenessMs: 30_000 })).toBeNull();
   expect(await raft.getText("trial")).toBeNull();
-  expect(await daysAt("/now", Date.now())).toEqual([30, 30]);
+  expect(await daysAt("/now", Date.now())).toEqual([30, 30, 30]);
   const seen = [];
   for await (const message of watch) if (message.type === "changes" && seen.push(...message.changes) > 0) break;
   expect(seen).toMatchObject([{ type: "delete" }]);
@@ -128,7 +128,7 @@ test.each([-1, Number.NaN, Infinity, "30d", undefined])("advance refuses %s", as
 
 test("a reset returns to the real time", async () => {
   await cluster.reset();
-  expect(await daysAt("/now", Date.now())).toEqual([0, 0]);
+  expect(await daysAt("/now", Date.now())).toEqual([0, 0, 0]);
   expect(cluster.now()).toBeLessThanOrEqual(Date.now());
 });
 

@@ -17,7 +17,6 @@ const miniflare = await startWorkers([
     name: "sites",
     entry: "test/e2e/wrapped/same-fetch/worker.ts",
     compatibilityDate: readDeployment().compatibilityDate,
-    compatibilityFlags: ["enable_request_signal"],
     objects: { plain: "PlainSite", wrapped: "WrappedSite", movable: "MovableSite", moved: "MovedSite" },
     buckets: ["BUCKET"],
     variables: { ...steady, RAFT_PROFILE: "laptop" },

@@ -4,8 +4,8 @@ import { freeStoreBytes, type Layout, spareRegionsOf } from "../../config/defaul
 import type { Choices } from "./choices.ts";
 import { describeLayout } from "./layouts.ts";
 
-const compatibilityDate = "2026-10-01";
-const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"];
+const compatibilityDate = "2027-01-08";
+const compatibilityFlags = ["no_nodejs_global_timers", "global_fetch_strictly_public"];
 
 /** The top level, an environment or the previews. Each needs its own copy of the tables that are not inherited. */
 interface Scope {
