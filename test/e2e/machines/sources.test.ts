@@ -4,14 +4,14 @@ import { afterAll, expect, test } from "vitest";
 import workerd from "workerd/package.json" with { type: "json" };
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { Random } from "../../sim/random.ts";
-import type { Step } from "./worker.ts";
+import type { Step } from "../../support/sources-worker.ts";
 import { cryptoExports, globals } from "./verdicts.ts";
 
 // workerd takes dates up to two weeks after its release, and none in the future.
 const releasedMs = Date.parse(workerd.version.replace(/^1\.(\d{4})(\d\d)(\d\d).*/, "$1-$2-$3"));
 const compatibilityDate = new Date(Math.min(releasedMs + 14 * 86_400_000, Date.now())).toISOString().slice(0, 10);
 const nodes = ["first", "second"];
-const entry = "test/e2e/machines/worker.ts";
+const entry = "test/support/sources-worker.ts";
 const miniflare = await startWorkers(nodes.map((name) => ({ name, entry, compatibilityDate })));
 afterAll(() => miniflare.dispose());
 

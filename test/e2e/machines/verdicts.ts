@@ -1,10 +1,10 @@
 /**
  * What each global of workerd, and each export of `node:crypto`, does in the `apply` of a state machine.
  *
- * - `same`: it shows the time or chance of the command. `worker.ts` must read it.
+ * - `same`: it shows the time or chance of the command. `sources-worker.ts` must read it.
  * - `refused`: it fails the command.
  * - `late`: its outcome arrives after `apply` has returned, where a write is refused.
- * - `varies`: it can differ between the nodes, and no script can reach its source. The guide must name it.
+ * - `varies`: it can differ between the nodes, and no script can reach its source.
  * - `pure`: it reads neither a clock nor chance.
  */
 

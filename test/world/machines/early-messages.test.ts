@@ -23,7 +23,9 @@ function feed(sql: Sql, closed: string[]): StateMachine {
         if (text === "throw") throw new Error("undone");
         return machine.apply([one]);
       }),
-    publish: () => sinks.forEach((_, sink) => sink.write(machine.query(encode(""), 0))),
+    publish() {
+      for (const sink of sinks.keys()) sink.write(machine.query(encode(""), 0));
+    },
     subscribe(request, sink) {
       sinks.set(sink, decode(request));
       sink.write("hello");

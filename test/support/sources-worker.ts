@@ -1,8 +1,8 @@
 /** A Worker that reads each clock and generator of workerd in the world of a state machine. */
 
 import * as nodeCrypto from "node:crypto";
-import { inWorld, type Visitor } from "../../../src/machines/guard/machine-world.ts";
-import { Chance } from "../../../src/node/sandbox/chance.ts";
+import { inWorld, type Visitor } from "../../src/machines/guard/machine-world.ts";
+import { Chance } from "../../src/node/sandbox/chance.ts";
 
 interface Untyped {
   Temporal: { Now: Record<string, (zone?: string) => unknown> };
