@@ -23,6 +23,8 @@ export class Machine extends ReplicatedObject {
 /** Keeps its count in a variable, which no snapshot has. */
 export class Forgetful extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
+    // Without any table, its commands would be refused.
+    sql.exec("CREATE TABLE IF NOT EXISTS unused (id INTEGER PRIMARY KEY)");
     let count = 0;
     return exactlyOnce(sql, { apply: (commands) => commands.map(() => encoded(++count)), query: () => encoded(count) });
   }
