@@ -30,6 +30,9 @@ export function runScript(sql: Sql, { steps, catches }: Script): unknown[] {
   });
 }
 
+/** Each has a table in which it stands beside a `ROLLBACK`, and which bears its name. */
+const resolutions = ["ignore", "replace", "fail"];
+
 export const schema: readonly string[] = [
   "CREATE TABLE IF NOT EXISTS chats (id INTEGER PRIMARY KEY, name)",
   "CREATE TABLE IF NOT EXISTS lines (chat REFERENCES chats ON DELETE CASCADE)",
@@ -43,6 +46,9 @@ export const schema: readonly string[] = [
   ),
   `CREATE TABLE IF NOT EXISTS seats (id INTEGER PRIMARY KEY, seat UNIQUE ON CONFLICT ROLLBACK,
     "Guest" NOT NULL ON CONFLICT ROLLBACK, meal, CONSTRAINT once UNIQUE (guest, meal DESC) ON CONFLICT ROLLBACK)`,
+  ...resolutions.map(
+    (how) => `CREATE TABLE IF NOT EXISTS on_${how} (id UNIQUE ON CONFLICT ${how}, note NOT NULL ON CONFLICT ROLLBACK)`,
+  ),
   "CREATE TABLE IF NOT EXISTS posts (slug TEXT PRIMARY KEY, body)",
   "CREATE VIRTUAL TABLE IF NOT EXISTS search USING fts5(body, content = posts)",
   "CREATE TRIGGER IF NOT EXISTS adds AFTER INSERT ON posts BEGIN INSERT INTO search (rowid, body) VALUES (new.rowid, new.body); END",
@@ -87,6 +93,14 @@ const openings: readonly (readonly Step[])[] = [
   plain(...rebuild),
   plain([...rebuild, "PRAGMA foreign_keys = ON"].join(";")),
 ];
+
+/** Draws a conflict that is not resolved with `ROLLBACK`, in a table that has such a clause too, and reads that table. */
+export function drawConflict(random: Random): Script {
+  const table = `on_${random.pick(resolutions)}`;
+  const rows = Array.from({ length: 4 }, (_, note) => `(${random.below(3)}, ${note})`);
+  const steps = plain(`DELETE FROM ${table}`, `INSERT INTO ${table} VALUES ${rows.join()}`, `SELECT * FROM ${table}`);
+  return { steps, catches: random.chance(0.5) };
+}
 
 export function drawScript(random: Random): Script {
   const opening = random.pick(openings);

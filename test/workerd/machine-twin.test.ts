@@ -10,7 +10,7 @@ import type { StateMachine } from "../../src/node/state-machine.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { reset } from "../../src/tools/local/plugin-reset.ts";
 import { Random } from "../sim/random.ts";
-import { contents, drawScript, rebuild, runScript, schema, type Script } from "./drawn-sql.ts";
+import { contents, drawConflict, drawScript, rebuild, runScript, schema, type Script } from "./drawn-sql.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { bytes, text } from "./test-group.ts";
@@ -90,8 +90,8 @@ test.each([0, 1, 2, 3])("drawn SQL has the rows and errors of a plain object, or
   const { group, apply, batch, query, restarts } = await machine(schema);
   await inPlain(name, scriptOf(...schema));
   let refusals = 0;
-  for (let round = 0; round < 30; round += 1) {
-    const script = drawScript(random);
+  for (let round = 0; round < 35; round += 1) {
+    const script = round < 30 ? drawScript(random) : drawConflict(random);
     await query({ steps: [["SELECT * FROM audit", "first"]] });
     const outcome = await apply(script);
     const isRefused = JSON.stringify(outcome).includes("PRAGMA foreign_keys = OFF can't");
