@@ -12,6 +12,8 @@ const { randomInt, randomBytes, randomFillSync, randomUUID, generateKeySync } = 
 const unlisted = nodeCrypto as unknown as { randomUUIDv7(): string; pseudoRandomBytes: typeof randomBytes };
 const [KeptDate, keptInstant] = [Date, Now["instant"]!];
 const [keptDraw, keptPerformance] = [crypto.getRandomValues.bind(crypto), performance.now.bind(performance)];
+/** At the beginning of 1970, the last one has another date than UTC. */
+const zones = [undefined, "Asia/Kathmandu", "America/Lima"];
 class Stamp extends Date {}
 const format = new Intl.DateTimeFormat("en", { minute: "numeric", second: "numeric", fractionalSecondDigits: 3 });
 
@@ -20,7 +22,7 @@ const sources: Record<string, (() => unknown)[]> = {
   Date: [() => Date.now(), () => Date(), () => +new Date(), () => +new KeptDate(), () => +new Stamp()],
   Temporal: [
     keptInstant,
-    ...Object.getOwnPropertyNames(Now).flatMap((name) => [() => Now[name]!(), () => Now[name]!("Asia/Kathmandu")]),
+    ...Object.getOwnPropertyNames(Now).flatMap((name) => zones.map((zone) => () => Now[name]!(zone))),
   ],
   Intl: [() => format.format(), () => JSON.stringify(format.formatToParts())],
   File: [() => new File([], "").lastModified, () => new File([], "", { type: "text/plain" }).lastModified],

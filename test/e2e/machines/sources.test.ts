@@ -47,7 +47,12 @@ test("the clocks show the command's time, and `randomInt` stays random outside o
     "first",
     [0, 1].flatMap(() => [command, { names: command.names }]),
   );
-  expect(inside![0]).toEqual(expect.arrayContaining(["1970-01-01T00:00:00.007Z", "1970-01-01T05:30:00.007"]));
+  const shown = [
+    ["1970-01-01", "00:00:00.007", "+00:00[UTC]"],
+    ["1970-01-01", "05:30:00.007", "+05:30[Asia/Kathmandu]"],
+    ["1969-12-31", "19:00:00.007", "-05:00[America/Lima]"],
+  ].flatMap(([date, time, zone]) => [date, time, `${date}T${time}`, `${date}T${time}${zone}`]);
+  expect(new Set(inside![0])).toEqual(new Set(["1970-01-01T00:00:00.007Z", "UTC", ...shown]));
   expect(inside![1]).toEqual(["7", "7"]);
   expect(Date.parse(outside![0]![0]!)).toBeGreaterThan(Date.UTC(2026, 0));
   expect(new Set([inside, outside, again].map((values) => values![2]![2])).size).toBe(3);
