@@ -148,6 +148,7 @@ export class MachineApplication implements Application {
       memory: crashes.memoryOf(`${groupId} ${storageId} ${lifecycle.name}`),
       undoable: (work) => ctx.storage.transactionSync(work),
       failedCommand: () => this.guard?.command ?? null,
+      thrown: () => this.guard?.thrown,
       renew,
       restart: (error) => {
         if (lifecycle.hasEnded) return;

@@ -5,16 +5,16 @@
  * the instance ends before the platform commits the turn. The next instance then fails the command without running it.
  */
 
-import { isAccountLimit, platformRefusalOf } from "../../node/protocol/platform-refusals.ts";
 import type { Entry } from "../../raft/entry.ts";
 import { RowHash } from "../../support/sql/row-hash.ts";
 import type { HostedMachine } from "../../node/contract/internal.ts";
 import type { CommittedCommand } from "../../node/state-machine.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { ownText } from "../../support/memory/own-text.ts";
-import { diskError, messageOf } from "../../node/base/refusals.ts";
+import { messageOf } from "../../node/base/refusals.ts";
 import type { ApplySteps, Failures } from "../../node/turn/failures.ts";
 import { refuseLaterEnvelope } from "../exactly-once/envelope.ts";
+import { isNodeError } from "../guard/machine-sql.ts";
 
 /** What the instances of a node hand on to each other, in the memory of their isolate. */
 export interface UndoingMemory {
@@ -30,6 +30,8 @@ export interface UndoingHost {
   undoable<Result>(work: () => Result): Result;
   /** See `MachineGuard.command`. */
   failedCommand(): CommittedCommand | null;
+  /** See `MachineGuard.thrown`. */
+  thrown(): unknown;
   /** Called after commands were rolled back. Returns a new state machine, because the last one may have them in its memory. */
   renew(): HostedMachine;
   /** Ends the instance, and so undoes its turn. The next one does not pause, because it knows more than this one. */
@@ -127,7 +129,7 @@ export class Undoing implements Failures {
     const failed = entries.find(({ index }) => index === host.failedCommand()?.index);
     if (failed !== undefined) steps.blame(failed);
     const reason = messageOf(error);
-    if (diskError.test(reason) || isAccountLimit(platformRefusalOf(reason))) throw error;
+    if (error !== host.thrown() && isNodeError(error)) throw error;
     try {
       const machine = host.renew();
       steps.blame(null);

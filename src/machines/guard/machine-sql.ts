@@ -1,14 +1,15 @@
 /**
  * The SQL that a user's state machine gets.
  *
- * Only a node that sends a snapshot has the triggers of a cut, and all nodes must get the same results. But the
- * triggers can make a statement fail, and so can a disk. So this class restarts the node after an error that other
- * nodes may not get.
+ * Only a node that sends a snapshot has the triggers of a cut, and all nodes must get the same results. So a write that
+ * may have failed because of them is repeated without them. An error of the disk restarts the node.
  */
 
 import { keptResultsTable } from "../../support/sql/own-names.ts";
+import { readStatements } from "../../support/sql/statement.ts";
 import { type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../support/sql/sql.ts";
+import { isAccountLimit, platformRefusalOf } from "../../node/protocol/platform-refusals.ts";
 import { diskError, messageOf } from "../../node/base/refusals.ts";
 
 export type Bindings = readonly (SqlValue | Uint8Array)[];
@@ -20,6 +21,8 @@ export interface MachineTables {
   readonly isCutOpen: boolean;
   /** Runs a statement that writes while a cut is open. Its `rowsWritten` leaves out the rows that the cut saves. */
   writeBesideCut<Row extends SqlRow>(text: string, tokens: readonly Token[], values: Bindings): SqlCursor<Row>;
+  /** Called when such a statement has failed. Returns true if it has given up the cut, and the statement must be repeated. */
+  failedBesideCut(text: string, values: Bindings, reason: string): boolean;
   /** Call it before each statement that may create, alter or drop something. */
   defining(text: string): void;
   /** Call it after statements of the state machine were rolled back, if the node goes on. */
@@ -32,11 +35,15 @@ const definition = /\b(?:create|alter|drop)\b/i;
  * a function, and the statement of that name has `into`.
  */
 export const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "drop", "alter"]);
-/**
- * The errors that every node gets alike: the triggers of a cut can't cause them, and do not change which rows remain
- * after them.
- */
-const commonError = /constraint failed|SQLITE_CONSTRAINT|SQLITE_CORRUPT_VTAB|syntax error|no such |already exists/;
+/** The triggers of a cut can't cause such an error, and do not change which rows remain after it. */
+const constraintError = /\bSQLITE_CONSTRAINT(?!.*\bSQLITE_)/s;
+
+/** Whether an error of a statement is one that other nodes do not get. The codes mark errors that can quote a user's text. */
+export function isNodeError(error: unknown): boolean {
+  const reason = messageOf(error);
+  if (diskError.test(reason)) return true;
+  return isAccountLimit(platformRefusalOf(reason)) && !/\bSQLITE_(?:CONSTRAINT|ERROR)/.test(reason);
+}
 
 /** The library has refused what a state machine did. Its command fails even if it catches this error. */
 export class RefusedUse extends Error {}
@@ -55,10 +62,6 @@ export class MachineSql {
   /** What `createStateMachine` receives. */
   readonly sql: Sql = { exec: (statement, ...bindings) => this.exec(statement, bindings) };
 
-  /**
-   * An error of the disk or of a cut happens only on this node, and the state machine could catch it and continue with
-   * another result. So such an error ends the instance, and the next one applies the command as all other nodes do.
-   */
   private exec<Row extends SqlRow>(statement: string, bindings: Bindings): SqlCursor<Row> {
     const { tables } = this;
     if (definition.test(statement)) this.defining(statement);
@@ -71,10 +74,26 @@ export class MachineSql {
       if (!statement.includes(keptResultsTable)) this.rowsWritten += cursor.rowsWritten;
       return cursor;
     } catch (error) {
-      const reason = messageOf(error);
-      if (meetsCut ? !commonError.test(reason) : diskError.test(reason)) this.abort(`a statement failed: ${reason}`);
+      if (this.mustRepeat(meetsCut, statement, bindings, messageOf(error))) return this.exec(statement, bindings);
       throw error;
     }
+  }
+
+  /**
+   * The state machine could catch an error of this node, and continue with another result. So one that a repetition can't
+   * avoid ends the instance, and the next one applies the command as all other nodes do.
+   */
+  private mustRepeat(meetsCut: boolean, statement: string, bindings: Bindings, reason: string): boolean {
+    if (!diskError.test(reason)) {
+      if (!meetsCut || constraintError.test(reason)) return false;
+      try {
+        if (readStatements(statement).length === 1) return this.tables.failedBesideCut(statement, bindings, reason);
+      } catch {
+        // The error has ended the transaction.
+      }
+    }
+    this.abort(`a statement failed: ${reason}`);
+    return false;
   }
 
   private defining(statement: string): void {

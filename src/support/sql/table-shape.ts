@@ -55,7 +55,7 @@ export type SchemaEntry = { type: string; name: string; tbl_name: string; sql: s
 /** The most columns of a key. A statement can have 100 parameters, and some need each part of the key twice. */
 const maxKeyColumns = 32;
 /** The operators and functions that throw errors for some values. */
-const mayFail = /->|\b(?:like|glob)\b|\b(?:json\w*|abs|hex|quote|unistr|zeroblob)\W*\(/i;
+export const mayFail = /->|\b(?:like|glob)\b|\b(?:json\w*|abs|hex|quote|unistr|zeroblob)\W*\(/i;
 const rowidNames = ["rowid", "_rowid_", "oid"];
 
 export function readShape(sql: Sql, name: string): TableShape {

@@ -180,8 +180,7 @@ describe("a snapshot of a user's state machine", () => {
         sender.store.openCut("cut", "n2", snapshot);
         for (const { text, isUndone } of after) {
           const result = isUndone ? sender.undo(text) : sender.run(text);
-          // A node that has ended its instance applies the command again, without a cut.
-          fc.pre(sender.aborts.length === 0);
+          expect(sender.aborts).toEqual([]);
           expect(result).toEqual(isUndone ? undefined : other.run(text));
         }
         const { isCutSpoiled } = sender.store;
@@ -306,7 +305,7 @@ describe("a snapshot of a user's state machine", () => {
     expect(receiver.run("DELETE FROM t")).toEqual(sender.run("DELETE FROM t"));
   });
 
-  test("ends the instance if a cascade fails only because of it", () => {
+  test("is given up if a cascade fails only because of it", () => {
     const begin = () => {
       const node = start(["CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)"]);
       for (let id = 1; id <= 10; id += 1) node.run(`INSERT INTO t VALUES (${id}, nullif(${id - 1}, 0))`);
@@ -316,24 +315,50 @@ describe("a snapshot of a user's state machine", () => {
     sender.store.openCut("cut", "n2", snapshot);
     expect(other.run("DELETE FROM t WHERE id = 1")).toMatchObject({ rows: [] });
     sender.run("INSERT INTO t VALUES (1, NULL)");
-    expect(sender.aborts).toEqual([]);
-    sender.run("DELETE FROM t WHERE id = 1");
-    expect(sender.aborts).toEqual([expect.stringContaining("triggers nested too deep")]);
+    sender.undo("DELETE FROM t WHERE id = 1");
+    expect(sender.store.isCutSpoiled).toBe(false);
+    expect(sender.run("DELETE FROM t WHERE id = 1")).toMatchObject({ rows: [] });
+    expect([contentOf(sender), sender.store.isCutSpoiled, sender.aborts]).toMatchObject([{ t: [] }, true, []]);
   });
 
-  test.each([
-    ["an index computed too early", "INSERT OR IGNORE INTO t (v) VALUES ('{}'), ('{')"],
-    ["rows that other nodes keep", "INSERT OR IGNORE INTO t VALUES (2, '{}'), ('x', '{}')"],
-  ])("ends the instance after a failure with %s", (_, text) => {
-    const sender = start([
-      "CREATE TABLE t (id INTEGER PRIMARY KEY, v CHECK (json_valid(v)))",
-      "CREATE UNIQUE INDEX mail ON t (v ->> 'mail')",
-      "INSERT INTO t VALUES (1, '{}')",
-    ]);
-    sender.store.openCut("cut", "n2", snapshot);
-    expect(sender.run("SELECT json('{')")).toContain("malformed JSON");
-    sender.run(text);
-    expect(sender.aborts).toHaveLength(1);
+  test("changes no error of a write, and no rows that it leaves, and outlasts the commands that fail", async () => {
+    const table = (rest: string): string => `CREATE TABLE t (id INTEGER PRIMARY KEY, v${rest})`;
+    const ordinary = [[table(" NOT NULL")], [table(" NOT NULL"), "CREATE UNIQUE INDEX mail ON t (lower(v))"]];
+    const schema = fc.constantFrom(
+      ...ordinary,
+      [table("")],
+      [table(" CHECK (json_valid(v))"), "CREATE UNIQUE INDEX mail ON t (v ->> 'mail')"],
+      [table(", mail AS (v ->> 'mail') UNIQUE")],
+    );
+    const json = fc.constantFrom("'{}'", `'{"mail":1}'`, "'{'");
+    const row = fc.tuple(fc.oneof(value, fc.constant("'x'")), json).map((values) => `(${values.join()})`);
+    const verb = fc.constantFrom("INSERT", "INSERT OR FAIL", "INSERT OR IGNORE", "INSERT OR REPLACE");
+    const write = fc.oneof(
+      fc.tuple(verb, fc.array(row, { minLength: 1, maxLength: 3 })).map(([a, b]) => `${a} INTO t VALUES ${b.join()}`),
+      fc.tuple(verb, json).map(([a, b]) => `${a} INTO t SELECT t.id + 10, value FROM t, json_each(${b})`),
+      fc.constantFrom("UPDATE t SET v = json_set(v, '$.n', id)", "UPDATE t SET id = v", "INSERT INTO t VALUES (1)"),
+    );
+    const steps = fc.array(fc.record({ text: write, isUndone: fc.boolean() }), { maxLength: 8, size: "max" });
+    await fc.assert(
+      fc.property(schema, steps, (definitions, later) => {
+        const first = [...definitions, "INSERT INTO t VALUES (1, '[]')"];
+        const [sender, receiver, other] = [start(first), start(first), start(first)];
+        const state = contentOf(sender);
+        sender.store.openCut("cut", "n2", snapshot);
+        for (const { text, isUndone } of later) {
+          const wasSpoiled = sender.store.isCutSpoiled;
+          if (isUndone) sender.undo(text);
+          else expect(sender.run(text)).toEqual(other.run(text));
+          const isUsual = ordinary.includes(definitions) && !/FAIL|IGNORE/.test(text);
+          if (isUndone || isUsual) expect(sender.store.isCutSpoiled).toBe(wasSpoiled);
+          expect(sender.run("SELECT * FROM t")).toEqual(other.run("SELECT * FROM t"));
+        }
+        expect(sender.aborts).toEqual([]);
+        if (!sender.store.isCutSpoiled) transfer(sender.store, receiver);
+        expect(contentOf(receiver)).toEqual(state);
+      }),
+      { numRuns: extent({ share: 150, all: 3000 }), seed: 1 },
+    );
   });
 
   test("adds nothing to the count of a text with several statements, and lets any read fail", () => {
