@@ -323,6 +323,13 @@ function faultsOf(node: NodeState, group: string): Finding[] {
       "It serves nothing and does not vote until the leader has sent it a copy, which happens automatically.";
     found.push(finding("data_differs", [node], `The data of ${id} differs from the majority's.`, advice));
   }
+  if (divergence?.state === "rebuilt" && divergence.recurring === true) {
+    const advice =
+      "Each time, it gets a copy from the leader. Check that the group's code has the same outcome on every node.";
+    found.push(
+      finding("data_differs", [node], `The data of ${id} differs from the majority's again and again.`, advice),
+    );
+  }
   if (divergence?.state === "disputed") {
     const nodes = divergence.nodes.map((other) => ({ id: other }));
     const advice = `Nothing is replaced automatically. Bring back any missing voter, or decide which node is right: ${commandFor(group, "settle ID")} gives its data to the others.`;

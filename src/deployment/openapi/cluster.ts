@@ -74,7 +74,10 @@ const nodeStatus = optional({
   },
   start_failure: { description: "The exception of its migration, its constructor or its `createStateMachine`." },
   skipped: { description: "The entries in its log that it skips." },
-  divergence: { description: "If data differs or did: the `state`, the compared `entry`, and the `nodes` in dispute." },
+  divergence: {
+    description:
+      "If data differs or did: the `state`, the compared `entry`, the `nodes` in dispute, and `recurring` after two differences in ten minutes.",
+  },
   problem: { description: "Present if it has no space for a snapshot, has deleted its data for one, or data differs." },
   standing: {
     description: "`member`, `joining`, `removed`, `fenced` (its storage changed) or `superseded` (by a recovery).",

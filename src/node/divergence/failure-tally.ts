@@ -40,6 +40,12 @@ export class FailureTally {
     return { origin: this.record.origin, value: this.record.value };
   }
 
+  /** Returns `dueIndex`. A snapshot can begin a sum at an entry that a check has covered, and that sum needs one too. */
+  dueAfter(reported: FailureSum | undefined): number {
+    const { dueIndex, origin, isNew } = this.record;
+    return isNew === true && reported?.origin !== origin ? dueIndex + 1 : dueIndex;
+  }
+
   count({ index, term }: EntryId): void {
     const hash = new Checksum();
     hash.add(encodeText(String(index)));

@@ -155,10 +155,11 @@ export function repeatedAnswer(
  * time, so that an operator can skip one that stops the node. Returns the last one, and the state machine after it.
  */
 function applyUncommitted(
-  { storage, machine, failures, applying }: Survivor,
+  { storage, machine: initial, failures, applying }: Survivor,
   appliedIndex: number,
   lastIndex: number,
 ): { readonly machine: HostedMachine; readonly last: EntryId | null } {
+  let machine = initial;
   let last: EntryId | null = null;
   const steps: ApplySteps<unknown> = {
     apply: (entries) => machine.apply(entries.map(commandOf), () => {}),

@@ -24,6 +24,8 @@ export interface ReplicaRecord {
   readonly dispute?: Dispute | undefined;
   /** The last time that this state differed from the majority's: after which entry, and whether it was replaced since. */
   readonly divergence: { readonly index: number; readonly isRebuilt: boolean } | null;
+  /** When it has last differed, and when before that. */
+  readonly divergedAtMs?: readonly number[];
   /** The node that an operator has chosen to rebuild this one. */
   readonly source?: string | undefined;
   /** Whether the state was deleted to free space for the snapshot that is to replace it. */

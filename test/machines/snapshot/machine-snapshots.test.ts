@@ -347,10 +347,9 @@ describe("a snapshot of a user's state machine", () => {
         sender.store.openCut("cut", "n2", snapshot);
         for (const { text, isUndone } of later) {
           const wasSpoiled = sender.store.isCutSpoiled;
-          if (isUndone) sender.undo(text);
-          else expect(sender.run(text)).toEqual(other.run(text));
+          expect(isUndone ? sender.undo(text) : sender.run(text)).toEqual(isUndone ? undefined : other.run(text));
           const isUsual = ordinary.includes(definitions) && !/FAIL|IGNORE/.test(text);
-          if (isUndone || isUsual) expect(sender.store.isCutSpoiled).toBe(wasSpoiled);
+          expect(sender.store.isCutSpoiled && !wasSpoiled && (isUndone || isUsual)).toBe(false);
           expect(sender.run("SELECT * FROM t")).toEqual(other.run("SELECT * FROM t"));
         }
         expect(sender.aborts).toEqual([]);
