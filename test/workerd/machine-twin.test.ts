@@ -161,6 +161,23 @@ test("an allocation above SQLite's limit fails one call, and ends an instance on
   }
 });
 
+test("appends to a full row end each instance at most once, and fail even if they are caught", async () => {
+  const { group, apply, restarts } = await machine(["CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text)"]);
+  const append = "UPDATE notes SET text = text || text WHERE id = 1;";
+  await apply(scriptOf("INSERT INTO notes VALUES (1, hex(zeroblob(2500000)))"));
+  for (let count = 0; count < 6; count += 1) {
+    const script = { ...scriptOf(`SELECT ${count}`, append), catches: count % 2 === 0 };
+    expect(await apply(script)).toEqual(failed("SQLITE_TOOBIG"));
+  }
+  expect(await apply(scriptOf("UPDATE notes SET text = 'a'", append, "SELECT text FROM notes"))).toEqual([
+    [[], null],
+    [[], null],
+    [[{ text: "aa" }], null],
+  ]);
+  await group.converged();
+  expect(restarts()).toBeLessThanOrEqual(group.ids.length);
+});
+
 test("a read in steps keeps its cursor between them, also beside a DROP", async () => {
   await runInDurableObject(SINK.getByName("steps"), (_, { storage }) => {
     const guard = new MachineGuard(storage, () => {});

@@ -44,6 +44,11 @@ export class SharedConnection {
     return { exec: (text, ...bindings) => this.exec(inner, text, bindings) };
   }
 
+  /** The definitions at the last write. */
+  get entries(): Schema["entries"] {
+    return this.known?.entries ?? [];
+  }
+
   /** Runs a start, which begins with the settings of a new connection. */
   start<Result>(work: () => Result): Result {
     for (const name of this.lasting) this.changed.add(name);
