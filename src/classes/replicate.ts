@@ -8,7 +8,7 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { newerRuntimeAdvice, nodeCompatSetting } from "../support/platform/class-requirements.ts";
-import { asyncHooks } from "./base/node-compat.ts";
+import { asyncHooks } from "../support/platform/node-compat.ts";
 import { ClassHost } from "./class-host.ts";
 import type { WrappedEngine } from "./engine.ts";
 import type { ClassDefinition } from "./instance/class-code.ts";

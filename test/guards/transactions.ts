@@ -6,7 +6,7 @@ export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
 const [order, waits] = ["client/transactions/call-order", "client/transactions/waits"];
-const outside = "client/transactions/outside-reads";
+const own = "client/transactions/own-calls";
 const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "store/machine/slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -24,8 +24,9 @@ export const guards: Readonly<Record<string, Guard>> = {
   "order of calls": ["call-order", "this.#queues.has(id) ?", "false ?", order, "one by one"],
   "own read of an update": ["call-order", "this.#running.includes(id)", "false", order, "first await"],
   "name of a circular wait": ["optimistic", '!("key" in error.facts)', "true", waits, "after a lost conflict"],
-  "read through the client": ["transaction", "guards.length > 0", "false", outside, "one by one"],
-  "reads of other code": ["optimistic", "losses % 2 === 0", "true", outside, "polls"],
+  "read through the client": ["transaction", "guards.length > 0", "false", own, "one by one"],
+  "read of another key": ["optimistic", "...run.otherGuards.values(),", "", own, "exactly if"],
+  "caught write through the client": ["transaction", "this.#failure ??= calls.refusal;", "", own, "writes nothing"],
   "shared reads": ["transaction", "ids.length === maxOperations", "ids.length === 1", whole, "begin together"],
   skip: ["update", "value === skip ||", "", whole, "can skip"],
   priority: ["priority", "lossesBeforePriority = 2", "lossesBeforePriority = 99", hot, "distant"],

@@ -11,7 +11,7 @@
  */
 
 import { alarmMethod, missingAlarm } from "../effects/schedules.ts";
-import { asyncHooks } from "../base/node-compat.ts";
+import { asyncHooks } from "../../support/platform/node-compat.ts";
 import type { ConstructorSql } from "../instance/constructor-sql.ts";
 import type { Instance } from "../instance/instances.ts";
 import { eraseAtOnce, eraseRows, keepRedefinedTables } from "./erasure.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { Instance } from "../instance/instances.ts";
-import { asyncHooks as hooks, type AsyncStorage } from "../base/node-compat.ts";
+import { asyncHooks as hooks, type AsyncStorage } from "../../support/platform/node-compat.ts";
 import type { Gates } from "../base/gates.ts";
 
 export interface MethodRun {

@@ -7,7 +7,7 @@
  * (`gatedHandle`), so any other is one that it has made.
  */
 
-import { asyncHooks } from "../base/node-compat.ts";
+import { asyncHooks } from "../../support/platform/node-compat.ts";
 import { isOfPlatform, prototypeOf } from "../base/runtime.ts";
 import { intercept } from "../../node/sandbox/global-patch.ts";
 import { isInSameWorld, reportRefusal } from "./deterministic-globals.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { DeferredCall } from "../base/gates.ts";
-import { asyncHooks } from "../base/node-compat.ts";
+import { asyncHooks } from "../../support/platform/node-compat.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { refusalIn } from "./deferred-calls.ts";

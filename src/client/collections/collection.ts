@@ -14,6 +14,7 @@ import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
 import { jsonDraftOf, withSum } from "../transactions/drafts.ts";
+import { OwnCalls } from "../transactions/own-calls.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
 import {
@@ -130,6 +131,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult<types.ClientEntry>> {
     const given = checked(options);
+    if (this.server !== null) OwnCalls.refuseWrite(this.server);
     const json = await this.schemaOf(key).encode(value);
     if (given.ifAbsent === true || given.ifRevision === 0) await this.refuseUnpadded(key, this.reader(given));
     return await this.client.putJson(this.keys.stored(key), json, given);

@@ -4,6 +4,7 @@
  * Locks and elections are both queues of waiters, so they share these functions.
  */
 
+import { OwnCalls } from "../transactions/own-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { callOptions, checkArguments, checked, invalid } from "../base/arguments.ts";
 import { bytesOf, percent, textOf } from "../base/bytes.ts";
@@ -64,6 +65,7 @@ export async function timeToLive(api: Api, lease: string, options: CallOptions, 
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
+  OwnCalls.refuseWrite(api.server);
   // Another client may grant a lease with this id between two attempts. The idempotency key keeps a retry from revoking
   // that one.
   await revokeOnce(api, lease, api.nextKey(), checked(options, callOptions));

@@ -164,6 +164,11 @@ export class Keeper {
     return this.#end.signal;
   }
 
+  /** False once the lease is lost, or its work has ended or released it. */
+  get isHeld(): boolean {
+    return this.#isKept && this.#releases.length === 0;
+  }
+
   get #isKept(): boolean {
     return !this.#stopped.signal.aborted && this.#lost === undefined;
   }

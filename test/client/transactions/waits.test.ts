@@ -5,7 +5,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type Fetch, type RaftError, skip, type Transaction } from "../../../src/client/index.ts";
 import { isLong } from "../../support/extent.ts";
-import { fetch, inFastTime, later, nextTurn } from "./fast-time.ts";
+import { elsewhere, fetch, inFastTime, later, nextTurn } from "./fast-time.ts";
 
 const raft = connect("http://localhost:8787", { fetch });
 const never = () => new Promise<never>(() => {});
@@ -172,7 +172,7 @@ test("a circular wait names its key also after a lost conflict", async () => {
     if ((runs += 1) > 1) {
       return await counts.in(tx).update("a", () => later(1).then(() => counts.in(tx).get("a")) as never);
     }
-    return await Promise.all([raft.put("stuck/other", ""), tx.put("stuck/a", "1")]);
+    return await Promise.all([elsewhere(() => raft.put("stuck/other", "")), tx.put("stuck/a", "1")]);
   };
   const ended = inFastTime(() => raft.transaction(work, { timeoutMs: 20_000 }));
   await expect(ended).rejects.toMatchObject({ code: "timeout", facts: { key: "stuck/a" } });

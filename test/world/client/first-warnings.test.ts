@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import type { RaftClient, Transaction } from "../../../src/client/index.ts";
+import { withoutAsyncStorage } from "../../support/without-async-storage.ts";
 import { onStage } from "../stage.ts";
 
 /** An isolate prints each warning once, so the work gets a new one. */
@@ -42,7 +43,8 @@ test.each([
   }
 });
 
-test("a transaction warns if its function never uses `tx`, and still returns its result", async () => {
+test("without AsyncLocalStorage, a transaction warns if its function never uses `tx`, and returns its result", async () => {
+  withoutAsyncStorage();
   const warnings = await warningsOf(async (raft) => {
     await raft.put("seat", "held");
     expect(await raft.transaction(() => raft.getText("seat"))).toBe("held");
@@ -51,6 +53,7 @@ test("a transaction warns if its function never uses `tx`, and still returns its
 });
 
 test("a transaction does not warn after any one call of `tx`, or if its function throws", async () => {
+  withoutAsyncStorage();
   const warnings = await warningsOf(async (raft) => {
     const seats = raft.collection("seats/", z.string());
     const uses: ((tx: Transaction) => unknown)[] = [

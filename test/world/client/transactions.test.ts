@@ -169,13 +169,10 @@ test("a transaction without writes may leave a read behind, unless a write follo
     await expect(raft.transaction((tx) => void takeOne(tx))).rejects.toThrow("Await each call");
   }));
 
-test("a transaction that writes through the client is told why it conflicts", () =>
+test("an update whose function writes its key is told why it conflicts", () =>
   inScene(async (_, raft) => {
-    const work = async (tx: Transaction): Promise<void> => {
-      await takeOne(tx);
-      await raft.increment("stock");
-    };
-    await expect(raft.transaction(work, { timeoutMs: 20_000 })).rejects.toThrow("conflicts with itself");
+    const modify = async (): Promise<number> => Number((await raft.increment("stock")).value);
+    await expect(raft.update("stock", modify, { timeoutMs: 20_000 })).rejects.toThrow("conflicts with itself");
   }));
 
 test("a number that JSON lacks fails the call, which names its field", () =>

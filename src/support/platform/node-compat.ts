@@ -1,9 +1,4 @@
-/**
- * Finds Node's `AsyncLocalStorage`, if the Worker has Node.js compatibility.
- *
- * A class from `replicate()` may wait for the outside only if the library can tell afterwards which instance the
- * resuming code belongs to. The async context shows that.
- */
+/** Finds Node's `AsyncLocalStorage`, which shows to which call the present code belongs. */
 
 export interface AsyncStorage<Value> {
   run<Result>(value: Value, work: () => Result): Result;
@@ -21,5 +16,5 @@ interface NodeGlobals {
   };
 }
 
-/** Undefined without Node.js compatibility. An `import` would keep a Worker with `no_nodejs_compat` from starting. */
+/** Undefined in browsers, and without Node.js compatibility. An `import` would keep a Worker with `no_nodejs_compat` from starting. */
 export const asyncHooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
