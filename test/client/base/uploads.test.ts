@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
+import { elsewhere } from "../../support/elsewhere.ts";
 import { TestWorker } from "../../group/test-worker.ts";
 
 const mebibyte = 2 ** 20;
@@ -78,7 +79,7 @@ test("a transaction stores all bytes of a stream after two conflicts", async () 
   const { stream } = streamOf(7, 3);
   await raft.transaction(async (tx) => {
     await tx.get("ticket");
-    if ((runs += 1) < 3) await raft.increment("ticket");
+    if ((runs += 1) < 3) await elsewhere(() => raft.increment("ticket"));
     await tx.put("attachment", stream);
   });
   expect([runs, (await raft.get("attachment"))?.value]).toEqual([3, Uint8Array.of(3, 3, 3, 6, 6, 6, 7)]);

@@ -3,7 +3,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { connect, type RaftClient } from "../../../src/client/index.ts";
-import { elsewhere, fetch } from "../transactions/fast-time.ts";
+import { elsewhere } from "../../support/elsewhere.ts";
+import { fetch } from "../transactions/fast-time.ts";
 
 const clientOf = (group: string): RaftClient => connect("http://localhost:8787", { fetch, group });
 const raft = clientOf("default");

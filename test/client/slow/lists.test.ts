@@ -11,6 +11,7 @@ import {
   watchResponse,
 } from "../../../src/client/index.ts";
 import { TestClient } from "../../store/http/client.ts";
+import { elsewhere } from "../../support/elsewhere.ts";
 import { collect } from "../../support/collect.ts";
 import { extent } from "../../support/extent.ts";
 
@@ -171,7 +172,7 @@ test.each(kinds)(
       const rows = await raft.transaction(async (tx) => {
         for (const write of own) await shelf.write(tx, write);
         const listed = await shelf.listIn(tx, options);
-        await (interference ??= commit(raft, shelf, others));
+        await (interference ??= elsewhere(commit, raft, shelf, others));
         await tx.put("done", "");
         return listed;
       });

@@ -1,6 +1,5 @@
 /** A store in memory, and a fake clock that skips the waits between its requests. */
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as reallyLater } from "node:timers/promises";
 import { vi } from "vitest";
 import type { Fetch } from "../../../src/client/index.ts";
@@ -11,8 +10,6 @@ let openRequests = 0;
 /** The store must not see the fake clock go back. */
 let reachedMs = 0;
 
-/** Runs a call as other code of the program would, also from the function of a transaction. */
-export const elsewhere = AsyncLocalStorage.snapshot();
 export const nextTurn = (): Promise<unknown> => new Promise((resolve) => setImmediate(resolve));
 export const later = (ms: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ms));
 

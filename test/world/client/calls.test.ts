@@ -1,5 +1,6 @@
 /** The results, costs and limits of `update`, `transaction`, `limit`, `withPermit` and `once`, in virtual time. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, test } from "vitest";
 import type { Transaction, TransactionListOptions } from "../../../src/client/index.ts";
 import { extent } from "../../support/extent.ts";
@@ -52,10 +53,11 @@ test("a transaction detects a deletion among the most keys that it may read, and
     for (const part of "abc") {
       await raft.batch(Array.from({ length: 1000 }, (__, at) => ({ put: { key: `k/${part}${at}`, value: "" } })));
     }
+    const elsewhere = AsyncLocalStorage.snapshot();
     const work = (writes: number) => async (tx: Transaction) => {
       const { length } = await tx.list({ prefix: "k/" });
       for (let at = 0; at < writes; at += 1) await tx.putJson(`count/${at}`, length);
-      await raft.delete(length === 3000 ? "k/a1" : "k/c500");
+      await elsewhere(() => raft.delete(length === 3000 ? "k/a1" : "k/c500"));
     };
     await expect(raft.transaction(work(129))).rejects.toThrow("at most 128 keys");
     await expect(raft.transaction(work(1))).rejects.toThrow("at most 3000 keys");

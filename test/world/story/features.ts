@@ -5,6 +5,7 @@
  */
 
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { z } from "zod";
 import type { RaftClient } from "../../../src/client/index.ts";
 import type { Stage } from "./tenant.ts";
@@ -127,12 +128,13 @@ export const features: Readonly<Record<string, Feature>> = {
     const span = user.prefix === "" ? { all: true as const } : { prefix: user.prefix };
     using watch = await user.raft.watch(span);
     let disturbances = 0;
+    const elsewhere = AsyncLocalStorage.snapshot();
     const take = (caller: number) =>
       user.raft.transaction(async (tx) => {
         const entries = await tx.list({ prefix: user.prefix });
         assert.ok(!entries.some(isTurn), "a transaction has listed a turn");
         // The first caller loses twice in any case, so its third run has a turn.
-        if (caller === 0 && (disturbances += 1) <= 2) await user.raft.put(`${at}visitor`, "");
+        if (caller === 0 && (disturbances += 1) <= 2) await elsewhere(() => user.raft.put(`${at}visitor`, ""));
         const seat = entries.filter(({ key }) => key.startsWith(`${at}seats/`)).length + 1;
         await tx.put(`${at}seats/${seat}`, user.secret);
         return seat;

@@ -6,6 +6,7 @@ import { BackupClient } from "../../backup/backup-client.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
 import { loadClient, loadRelease } from "../../../released/nodes.ts";
+import { elsewhere } from "../../../support/elsewhere.ts";
 import { isLong } from "../../../support/extent.ts";
 import { asRequest } from "../../../support/wait-order.ts";
 
@@ -107,7 +108,7 @@ async function pay(
 /** Makes a call only in the first run of a transaction. */
 function onlyOnce(call: () => Promise<unknown>): () => Promise<unknown> {
   let made: Promise<unknown> | undefined;
-  return () => (made ??= call());
+  return () => (made ??= elsewhere(call));
 }
 
 const [a, b, c] = ["app/a/", "app/b/", "c/"];
