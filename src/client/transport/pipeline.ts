@@ -212,7 +212,7 @@ export class Pipeline {
       if (lines.length === 0) return;
       this.#sent += lines.length;
       this.#sentChars += chars;
-      socket.send(lines.join("\n"));
+      socket.request(lines.join("\n"), this.#server);
     }
   }
 

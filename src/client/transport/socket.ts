@@ -7,6 +7,7 @@
  */
 
 import { addressOf, type ApiRequest, headersOf, type Server } from "./http.ts";
+import { replacePool, silentMs, socketOptions } from "./connections.ts";
 import { Limit } from "../base/limit.ts";
 import { Pinger } from "../../support/pinger.ts";
 
@@ -21,6 +22,8 @@ interface PlainSocket {
 }
 
 const openMs = 15_000;
+/** A slow connection sends this many characters in a millisecond. A ping waits behind them. */
+const slowChars = 16;
 
 /**
  * Returns undefined if this runtime has no WebSocket that can carry the token, or if the server refuses it. A plain
@@ -68,7 +71,7 @@ async function upgraded(
   return webSocket ? read(webSocket) : undefined;
 }
 
-type SocketClass = new (url: string, options?: { readonly headers: Record<string, string> }) => PlainSocket;
+type SocketClass = new (url: string, options?: object) => PlainSocket;
 
 /**
  * Opens a WebSocket with the runtime's constructor. In a browser, this throws if there is a token: browsers accept no
@@ -82,7 +85,10 @@ async function dialed(
 ): Promise<Socket | undefined> {
   const { WebSocket: Opened } = globalThis as unknown as { readonly WebSocket: SocketClass };
   const url = address.replace(/^http/i, "ws");
-  const socket = server.token() ? new Opened(url, { headers: headersOf(server, {}) }) : new Opened(url);
+  const options = server.token()
+    ? { headers: headersOf(server, {}), ...socketOptions(address) }
+    : socketOptions(address);
+  const socket = options === undefined ? new Opened(url) : new Opened(url, options);
   return await new Promise((resolve, reject) => {
     // `read` adds its listeners within this event, because in Deno the first message can arrive before the code that
     // awaits this promise runs.
@@ -106,6 +112,10 @@ export class Socket {
    */
   readonly #arrived: string[] = [];
   #wake: () => void = () => {};
+  /** Runs from a request until the next message. */
+  #silence: ReturnType<typeof setTimeout> | undefined;
+  /** The characters of the requests since the last message. */
+  #askedChars = 0;
 
   constructor(socket: PlainSocket, signal: AbortSignal) {
     this.#socket = socket;
@@ -129,6 +139,28 @@ export class Socket {
     return text;
   }
 
+  /** Sends text that gets a reply. If neither that nor a pong arrives, the connection is silent and is closed. */
+  request(text: string, { url }: Server): void {
+    this.send(text);
+    this.#askedChars += text.length;
+    // No NAT lies between Workers.
+    if (isWorker()) return;
+    const giveUp = (): void => {
+      replacePool(url);
+      this.close();
+    };
+    this.#silence ??= setTimeout(() => {
+      this.send("ping");
+      this.#silence = setTimeout(giveUp, silentMs * 0.8 + this.#askedChars / slowChars);
+    }, silentMs * 0.2);
+  }
+
+  #stopSilence(): void {
+    if (this.#silence !== undefined) clearTimeout(this.#silence);
+    this.#silence = undefined;
+    this.#askedChars = 0;
+  }
+
   send(text: string): void {
     try {
       this.#socket.send(text);
@@ -144,6 +176,7 @@ export class Socket {
   };
 
   #take(text: string): void {
+    this.#stopSilence();
     this.#pinger.arrived(text);
     this.#arrived.push(text);
     this.#passPongs();
@@ -156,6 +189,7 @@ export class Socket {
 
   #end(): void {
     this.hasEnded = true;
+    this.#stopSilence();
     this.#pinger.stop();
     this.#signal.removeEventListener("abort", this.close);
     this.#wake();

@@ -1,5 +1,6 @@
 /** Sends requests with a service token of Cloudflare Access, if the environment has one. */
 
+import { fetchAlive } from "../../client/transport/connections.ts";
 import { fetchWithSameMethod } from "../../client/transport/redirect.ts";
 import { CliError, exitCode } from "./exit.ts";
 
@@ -20,8 +21,8 @@ export function serviceTokenHeaders(environment: Environment = process.env): Rec
 
 export function fetchWithServiceToken(input: string, init: RequestInit): Promise<Response> {
   const token = serviceTokenHeaders();
-  if (token === undefined) return fetchWithSameMethod((sent) => fetch(input, sent), init);
+  if (token === undefined) return fetchWithSameMethod((sent) => fetchAlive(input, sent), init);
   const headers = { ...Object.fromEntries(new Headers(init.headers)), ...token };
   // Unlike `Authorization`, these headers would follow a redirect to another host.
-  return fetch(input, { ...init, headers, redirect: "manual" });
+  return fetchAlive(input, { ...init, headers, redirect: "manual" });
 }

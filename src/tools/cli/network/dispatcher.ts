@@ -24,7 +24,7 @@ export function installDispatcher(tls: SecureContextOptions): void {
 
 function dispatcherFor(target: URL, tls: SecureContextOptions): Dispatcher {
   const proxy = proxyFor(target);
-  // Many servers open WebSockets only over HTTP/1.1. And over HTTP/2, each retry would use the same dead connection.
+  // Many servers open WebSockets only over HTTP/1.1.
   if (proxy === undefined) return new Pool(target.origin, { connect: tls, allowH2: false });
   // Many proxies open tunnels only to port 443.
   if (target.protocol === "http:") {
