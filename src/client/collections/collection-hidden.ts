@@ -249,14 +249,18 @@ export class HiddenFields {
   /** Refuses the update if an object with hidden data is gone, and a stranger of a similar kind may be its copy. */
   #refuseLost(strangers: readonly Stranger[], carried: ReadonlySet<Hidden>): void {
     const nested = strangers.filter(({ path }) => path.length > 0);
-    const names = new Set(nested.flatMap(({ json }) => Object.keys(json)));
+    const values = new Set(nested.flatMap(({ json }) => Object.entries(json).map(sortedText)));
+    const kinds = [...new Map(nested.map(({ json }) => [namesIn(json), json])).values()];
     const shapes = new Set(nested.map(({ path }) => shapeOf(path)));
     const namesOfWhole = strangers[0]?.path.length === 0 ? namesIn(strangers[0].json) : undefined;
     for (const field of this.#all) {
       if (!field.isLoss || field.isSeen || carried.has(field)) continue;
-      const own = Object.keys(field.owner);
-      const sharesName = own.length === 0 ? nested.length > 0 : own.some((name) => names.has(name));
-      if (sharesName || shapes.has(shapeOf(field.path.slice(0, -1))) || namesIn(field.owner) === namesOfWhole) {
+      const own = Object.entries(field.owner);
+      // One shared name says nothing, because objects of most kinds have an `id`.
+      const hasMostNames = (json: Fields): boolean =>
+        own.length === 0 || 2 * own.filter(([name]) => Object.hasOwn(json, name)).length > own.length;
+      const isSimilar = kinds.some(hasMostNames) || own.some((one) => values.has(sortedText(one)));
+      if (isSimilar || shapes.has(shapeOf(field.path.slice(0, -1))) || namesIn(field.owner) === namesOfWhole) {
         this.#refuseCopy(field);
       }
     }

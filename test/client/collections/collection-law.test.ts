@@ -264,6 +264,27 @@ test.each<[string, Law["changes"]]>([
   ),
 );
 
+test("an update may remove an object with hidden data, and add one of another kind", () => {
+  const logEntry = z.object({ id: z.number(), name: z.string().optional(), event: z.string() });
+  const schema = z.object({ open: z.array(zodCard), log: z.array(logEntry), last: logEntry.optional() });
+  const entries = fc.record(
+    { id: fc.constant(99), name: fc.constant("log"), event: fc.string() },
+    { requiredKeys: ["id", "event"] },
+  );
+  return fc.assert(
+    fc.property(cards, fc.nat(2), entries, fc.boolean(), async (open, at, entry, isListed) => {
+      const stored = { open: open.map((card, id) => ({ ...card, id, name: "a", color: "red", price: 1 })), log: [] };
+      const change = (old: Any) => ({
+        ...old,
+        open: old.open.toSpliced(at, 1),
+        ...(isListed ? { log: [entry] } : { last: entry }),
+      });
+      expect((await updated(schema, stored, change)).json).toEqual(change(stored));
+    }),
+    { seed: 1, numRuns: isLong ? 1000 : 60 },
+  );
+});
+
 test("an update equals the change of the stored JSON for numbers that parse alike", () => {
   const number = fc.constantFrom<unknown>(1, "#1.0", "#1e0", "#9007199254740993", 9007199254740992, "#-0");
   const changes: Change[] = [
@@ -464,6 +485,20 @@ test.each<[...Case, field: string]>([
     z.object({ open: items, done: items.transform((all) => new Set(all)) }),
     { open: [tea], done: [] },
     ({ open }) => ({ open: [], done: new Set(open) }),
+    "open[0].note",
+  ],
+  [
+    "moves a clone to another list, and changes all its values",
+    boardOf(items),
+    { open: [tea], done: [] },
+    ({ open }) => ({ open: [], done: [{ ...structuredClone(open[0]), sku: "x", count: 5 }] }),
+    "open[0].note",
+  ],
+  [
+    "moves a clone to another list, and keeps one of its values",
+    z.object({ open: items, done: z.array(z.object({ sku: z.string(), at: z.number() })) }),
+    { open: [tea], done: [] },
+    ({ open }) => ({ open: [], done: [{ ...structuredClone(open[0]), at: 5 }] }),
     "open[0].note",
   ],
   ["puts a clone beside its original", items, [tea], ([one]) => [one, structuredClone(one)], "[0].note"],
