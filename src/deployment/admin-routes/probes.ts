@@ -9,6 +9,7 @@ import {
   type RouteCall,
   splitPath,
 } from "../../store/http/group-request.ts";
+import { anyOther } from "../../store/http/parameters.ts";
 import { read } from "../../store/http/read.ts";
 import { headersWith, jsonResponse } from "../../store/http/respond.ts";
 import { plainResource } from "../../store/http/routes/resource.ts";
@@ -45,7 +46,9 @@ function liveness({ c, cluster }: RouteCall): Response {
   return jsonResponse(200, { status: "ok" }, isKnown ? cluster.lastPosition(defaultGroup) : undefined);
 }
 
-async function readiness(call: RouteCall): Promise<Response> {
+/** Monitors add parameters of their own, to bypass caches. */
+async function readiness(given: RouteCall): Promise<Response> {
+  const call = { ...given, known: [...given.known, anyOther] };
   if (/%2f/i.test(splitPath(call.c.req.path).group)) return await groupReadiness(await anyGroupRequest(call));
   const request = groupRequest(call);
   if (await runsStore(call.c.env)) return await storeReadiness(request);

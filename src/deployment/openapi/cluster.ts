@@ -284,7 +284,7 @@ export function probesDescription(): ResourceDescription {
         id: "isReady",
         summary: "Checks that a leader serves linearizable reads.",
         description:
-          "`/readyz` checks the group `default` and the system group. With a group in its path, it checks only that group. In a Worker without the store, `/readyz` fails while an object or state machine is known not to serve, and `group` and `leader` are empty.",
+          "`/readyz` checks the group `default` and the system group. With a group in its path, it checks only that group. In a Worker without the store, `/readyz` fails while an object or state machine is known not to serve, and `group` and `leader` are empty. It ignores unknown parameters, which monitors add.",
         answers: ok("The group is ready.", objectOf({ status: { const: "ready" }, group: text, leader: text })),
       },
       "GET /metrics": {

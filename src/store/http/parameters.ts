@@ -16,6 +16,9 @@ const plus = /\+/g;
 /** The length at which error messages cut an unknown name. */
 const maxShownLength = 64;
 
+/** Among the known names, it lets a route ignore all others. No parameter can have this name. */
+export const anyOther = "&";
+
 /**
  * Refuses unknown and repeated parameters, because a mistyped `consistency`, `prefix` or `timeout` would silently
  * change the result. As in HTML forms and in `URLSearchParams`, `+` means a space. RFC 3986 has it as a plus.
@@ -30,6 +33,7 @@ export class Parameters {
       const equals = part.indexOf("=");
       const name = equals === -1 ? part : part.slice(0, equals);
       if (!known.includes(name)) {
+        if (known.includes(anyOther)) continue;
         const message = `Unknown parameter ${name.slice(0, maxShownLength)}. This path takes ${known.join(", ")}.`;
         throw new ApiError("invalid_parameter", message);
       }

@@ -127,6 +127,13 @@ describe("health", () => {
     expect(await failure(other)).toEqual({ status: 503, code: "no_leader", ambiguous: false });
   });
 
+  test.each(["/readyz", "/v1/groups/default/readyz"])("%s ignores the parameters that a monitor adds", async (path) => {
+    const client = new TestClient();
+    for (const query of ["nocache=1799426977", "1799426977", "a=1&a=2&timeout=5s", "%zz=%"]) {
+      expect([query, (await client.get(`${path}?${query}`)).status]).toEqual([query, 200]);
+    }
+  });
+
   test("an invalid member in wrangler.toml is reported", async () => {
     const client = new TestClient(new FakeNamespace(), { RAFT_MEMBERS: [{ id: "n1", role: "king" }] });
     const response = await client.get("/readyz");
