@@ -11,6 +11,7 @@ import {
   type ProjectReflection,
   type Reflection,
   type SignatureReflection,
+  type SomeType,
   TSConfigReader,
   type TypeDocOptions,
 } from "typedoc";
@@ -49,6 +50,7 @@ export async function describeExports(projectPath: string, outlines: readonly Ou
   try {
     const app = await Application.bootstrapWithPlugins(options, [new TSConfigReader()]);
     app.converter.on(Converter.EVENT_CREATE_SIGNATURE, keepWrittenResult);
+    app.converter.on(Converter.EVENT_CREATE_SIGNATURE, showPlainOptions);
     let modules: ReadonlyMap<Outline, DeclarationReflection> = new Map();
     let unexported: readonly DeclarationReflection[] = [];
     // The high priority runs it before TypeDoc's own plugins, which must see the comments of the added types.
@@ -102,6 +104,23 @@ function keepWrittenResult(context: Context, signature: SignatureReflection, nod
   if (ts.isTypeLiteralNode(node.parent) || node.type.getText().includes("[...")) {
     signature.type = context.converter.convertType(context.withScope(signature), node.type);
   }
+}
+
+/** `Defined` and `WithPrefix` only let the compiler refuse undefined values, so a reader gets the plain options. */
+function showPlainOptions(context: Context, signature: SignatureReflection): void {
+  if (!signature.parameters?.some(({ type }) => /\b(?:Defined|WithPrefix)</.test(String(type)))) return;
+  const inferred = signature.typeParameters?.find(({ name }) => name === "Given");
+  if (inferred !== undefined) context.project.removeReflection(inferred);
+  for (const parameter of signature.parameters) if (parameter.type) parameter.type = withoutDefined(parameter.type);
+}
+
+function withoutDefined(type: SomeType): SomeType {
+  if (type.type === "reference" && ["Defined", "WithPrefix"].includes(type.name))
+    return type.typeArguments?.[0] ?? type;
+  if (type.type === "union") type.types = type.types.map(withoutDefined);
+  if (type.type === "tuple") type.elements = type.elements.map(withoutDefined);
+  if (type.type === "namedTupleMember") type.element = withoutDefined(type.element);
+  return type;
 }
 
 /** Returns the module of each outline, without the exports that the outline omits. */

@@ -41,6 +41,8 @@ export const outlines: readonly Outline[] = [
     entry: "src/client/index.ts",
     spread: ["RaftClient", "RaftAdmin"],
     brief: ["CollectionUpdated"],
+    // Signatures show the plain options in their place.
+    omitted: ["Defined", "WithPrefix"],
     pages: [
       {
         name: "client",

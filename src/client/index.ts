@@ -29,6 +29,7 @@ export type { BatchResult } from "./keys/writing.ts";
 export { type ClientCode, RaftError } from "./base/errors.ts";
 export type { CacheMode, CallOptions, Fetch } from "./transport/http.ts";
 export type { OnceOptions } from "./coordination/once.ts";
+export type { Defined, WithPrefix } from "./base/missing-values.ts";
 export type { Opening } from "./base/opening.ts";
 export type { TransactionOptions } from "./transactions/optimistic.ts";
 export type { Tenant } from "./base/partitions.ts";

@@ -142,7 +142,8 @@ describe.each(entrances)("%s", (title, door) => {
       for (const value of [undefined, null, "", Number.NaN, sample]) {
         const refusal = await store.refusalOf(() => door.enter(optionsWith(door, option, value)));
         const isFault =
-          value === sample
+          // A missing header is null.
+          value === sample || (option === "idempotencyKey" && value === null)
             ? refusal !== undefined && !refusal.includes("applies only to _system")
             : refusal === undefined
               ? !mayAccept(door, title, option, value)

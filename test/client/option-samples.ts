@@ -1,6 +1,7 @@
 /** Each method of the client with a sample of each of its options, of which the compiler lets none be left out. */
 
 import { z } from "zod";
+import type { FieldOf } from "../../src/client/base/option-names.ts";
 import type * as Client from "../../src/client/index.ts";
 import type { Collection, RaftAdmin, RaftClient, Transaction, TransactionCollection } from "../../src/client/index.ts";
 
@@ -27,7 +28,7 @@ type Row<Samples> = readonly [values: readonly unknown[], samples: Samples, requ
 /** `Plain` are the methods without options, and `Skipped` the members that make no call. */
 type Table<Owner, Plain = never, Skipped extends PropertyKey = never> = {
   readonly [Name in Exclude<keyof Owner, Skipped>]: Row<
-    Name extends Plain ? Record<string, never> : Record<keyof Last<Owner[Name]>, unknown>
+    Name extends Plain ? Record<string, never> : Record<FieldOf<Exclude<Last<Owner[Name]>, Client.Bytes>>, unknown>
   >;
 };
 

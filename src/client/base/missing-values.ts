@@ -16,7 +16,7 @@ interface Narrowing {
   readonly accepts?: null | "";
 }
 
-const narrowing: Readonly<Record<string, Narrowing>> = {
+const narrowing = {
   ifRevision: {
     without: "write in any case. If the key must be absent, pass 0",
     unless: ["ifAbsent", "ifPresent"],
@@ -33,21 +33,72 @@ const narrowing: Readonly<Record<string, Narrowing>> = {
   map: { without: "send the whole values" },
   only: { without: "restore all keys" },
   backup: { without: "restore the last backup", unless: ["time"] },
-};
+} as const satisfies Readonly<Record<string, Narrowing>>;
+
+/** Anything but undefined. */
+type Value = string | number | bigint | boolean | object | null;
+
+type Rules = typeof narrowing & typeof tokenLimits;
+
+/** The options that the call accepts without a value, because `Given` has one that takes their place. */
+type Replaced<Given> = {
+  [Name in keyof Rules]: Rules[Name] extends { readonly unless: readonly (infer Other)[] }
+    ? [Other & keyof Given] extends [never]
+      ? never
+      : Name
+    : never;
+}[keyof Rules];
+
+/** Those of the names that `Given` always has, but whose values may be undefined. */
+type Unset<Given, Names> = {
+  [Name in keyof Given]-?: Name extends Exclude<Names, Replaced<Given>>
+    ? undefined extends Given[Name]
+      ? Given extends Record<Name, unknown>
+        ? Name
+        : never
+      : never
+    : never;
+}[keyof Given];
+
+/**
+ * `Options`, except that the compiler refuses a value that may be undefined where the call would refuse it, as in
+ * `{ prefix: query ?? undefined }`. Leave such an option out, or give it a value. The compiler infers `Given`.
+ */
+// Through a mapped type, the compiler infers a plain type even from a generic argument. `Given` is not part of the result
+// for a valid argument, so a misspelled option is still an error.
+export type Defined<Options, Given, More extends string = never> = Options &
+  ([Unset<Given, keyof typeof narrowing | More>] extends [never]
+    ? unknown
+    : { [Name in keyof Given]: Given[Name] } & Record<Unset<Given, keyof typeof narrowing | More>, Value>);
 
 /** The fields of a token. Without them, it has more rights, or has them for longer. */
-export const tokenLimits: Readonly<Record<string, Narrowing>> = {
+export const tokenLimits = {
   groups: { without: "set no limit on groups" },
   prefixes: { without: "set no limit on keys" },
   ttl: { without: "set no expiry", unless: ["expires_at"] },
   expires_at: { without: "set no expiry", unless: ["ttl"] },
-};
+} as const satisfies Readonly<Record<string, Narrowing>>;
 
 /** The options of a copy. Without its revision, it would write the present values over those that it should bring back. */
 export const copiedState: Readonly<Record<string, Narrowing>> = { revision: { without: "copy the present values" } };
 
+/**
+ * Like `Defined`, for the `prefix` of a list. It infers nothing, because a loop that takes its `cursor` from the result
+ * of a generic call does not compile.
+ */
+export type WithPrefix<Options extends { readonly end?: unknown }> =
+  // An index signature accepts an optional property, but not one that is present and may be undefined.
+  | (Options & { readonly [name: `p${string}refix`]: Value })
+  // An interface matches no index signature. These accept one with a prefix, one without, and those of the package.
+  | (Options & { readonly prefix: Value })
+  | (Options & { readonly prefix?: { readonly never: never } })
+  | Pick<Options, "end">;
+
 /** Returns the error message for the first option without a value. Returns undefined if all have one. */
-export function missingValueIn(options: object, names = narrowing): string | undefined {
+export function missingValueIn(
+  options: object,
+  names: Readonly<Record<string, Narrowing>> = narrowing,
+): string | undefined {
   const fields = options as Fields;
   // As text, NaN would pass as a key, a bound or an idempotency key.
   const failed = Object.keys(fields).find((name) => Number.isNaN(fields[name]));

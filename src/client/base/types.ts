@@ -73,9 +73,9 @@ export interface ReadOptions {
 export interface WriteOptions {
   /**
    * Names this write with up to 256 ASCII characters, so that it takes effect once however often you repeat the call. A
-   * different write with the same key throws `idempotency_key_reused`.
+   * different write with the same key throws `idempotency_key_reused`. Null, as from a missing header, counts as absent.
    */
-  readonly idempotencyKey?: string;
+  readonly idempotencyKey?: string | null | undefined;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import type { TransactionPutOptions } from "../transactions/drafts.ts";
 import type { RaftError } from "../base/errors.ts";
+import type { Defined, WithPrefix } from "../base/missing-values.ts";
 import type { CallOptions } from "../transport/http.ts";
 import type { ClientEntry, ListOptions, WatchOptions } from "../base/types.ts";
 import type { TransactionListOptions } from "../transactions/transaction.ts";
@@ -114,10 +115,14 @@ export interface TransactionCollection<Output, Input = Output, Key = string> {
   get(key: CollectionKeyInput<Key>): Promise<Output | null>;
   /** Returns the entries of a range, by default of the whole collection. */
   list(
-    options?: CollectionRange<Key> & Omit<TransactionListOptions, keyof CollectionRange>,
+    options?: WithPrefix<CollectionRange<Key> & Omit<TransactionListOptions, keyof CollectionRange>>,
   ): Promise<CollectionEntry<Output, Key>[]>;
   /** Replaces a key's value at the commit. An invalid value fails the whole transaction. */
-  put(key: CollectionKeyInput<Key>, value: Input, options?: TransactionPutOptions): Promise<void>;
+  put<Given = unknown>(
+    key: CollectionKeyInput<Key>,
+    value: Input,
+    options?: Defined<TransactionPutOptions, Given>,
+  ): Promise<void>;
   /**
    * Replaces a value with the result of `modify`, and returns the new value. Unlike `get` and `put`, it keeps the key's
    * TTL, its metadata and the fields that the schema does not know. An async `modify` may itself call the transaction,

@@ -10,10 +10,11 @@ import { hasCode, RaftError } from "../base/errors.ts";
 import type { CallOptions, Server } from "../transport/http.ts";
 import type { InitialMessage } from "../watches/initial-watch.ts";
 import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
+import type { Defined, WithPrefix } from "../base/missing-values.ts";
 import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
-import { jsonDraftOf, withSum } from "../transactions/drafts.ts";
+import { jsonDraftOf, type TransactionPutOptions, withSum } from "../transactions/drafts.ts";
 import { OwnCalls } from "../transactions/own-calls.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
@@ -125,10 +126,10 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   }
 
   /** Replaces a key's value and its TTL. It takes the schema's input. */
-  async put(
+  async put<Given = unknown>(
     key: own.CollectionKeyInput<Key>,
     value: Input,
-    options: types.PutOptions & CallOptions = {},
+    options: Defined<types.PutOptions & CallOptions, Given> = {} as never,
   ): Promise<types.PutResult<types.ClientEntry>> {
     const given = checked(options);
     if (this.server !== null) OwnCalls.refuseWrite(this.server);
@@ -156,9 +157,9 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   }
 
   /** Deletes a key. A missing key is not an error: `deleted` is then 0. */
-  async delete(
+  async delete<Given = unknown>(
     key: own.CollectionKeyInput<Key>,
-    options?: types.DeleteOptions & CallOptions,
+    options?: Defined<types.DeleteOptions & CallOptions, Given>,
   ): Promise<types.DeleteResult<types.ClientEntry>> {
     const result = await this.client.delete(this.keys.stored(key), options);
     if (result.deleted === 0) await this.refuseUnpadded(key, this.reader(options));
@@ -184,10 +185,10 @@ export class Collection<Output, Input = Output, Key extends string | number = st
   }
 
   /** Like the client's `list`: `await` returns one page, and `for await` yields the entries of all pages. */
-  list(options: own.CollectionListOptions<Key> = {}): own.CollectionListing<Output, Key> {
-    const given = fieldsOf(options);
+  list(options: WithPrefix<own.CollectionListOptions<Key>> = {}): own.CollectionListing<Output, Key> {
+    const given = fieldsOf<own.CollectionListOptions<Key>>(options);
     return listing(
-      () => checkedKeys(options, listOptions),
+      () => checkedKeys<own.CollectionListOptions<Key>>(options, listOptions),
       async ({ onInvalid, prefix, start, end, ...rest }) => {
         // The client would warn of an unknown option again, or obey `keysOnly` and return no values.
         const known = Object.entries(rest).filter(([name]) => listOptions.includes(name));
@@ -211,12 +212,12 @@ export class Collection<Output, Input = Output, Key extends string | number = st
    * Like the client's `watch`, but each change is a {@link CollectionChange}. Without `key` or `prefix`, it watches the
    * whole collection.
    */
-  watch(
-    options?: own.CollectionWatchOptions<Key> & { readonly initial?: false },
+  watch<Given = unknown>(
+    options?: Defined<own.CollectionWatchOptions<Key> & { readonly initial?: false }, Given>,
   ): Watching<own.CollectionMessage<Output, types.WatchMessage, Key>>;
   /** With `initial: true`, reports the current values, and then their changes. */
-  watch(
-    options: own.CollectionWatchOptions<Key> & { readonly initial: true },
+  watch<Given = unknown>(
+    options: Defined<own.CollectionWatchOptions<Key> & { readonly initial: true }, Given>,
   ): Watching<own.CollectionMessage<Output, InitialMessage, Key>>;
   watch(options: own.CollectionWatchOptions<Key> = {}): Watching<unknown> {
     return opening(this.openWatch(options));
@@ -254,11 +255,13 @@ export class Collection<Output, Input = Output, Key extends string | number = st
             return await this.read(entry);
           }),
         ),
-      list: async (options = {}) => {
+      list: async (
+        options: own.CollectionRange<Key> & Omit<TransactionListOptions, keyof own.CollectionRange> = {},
+      ) => {
         const { onInvalid, prefix, start, end, ...rest } = checkedKeys(options);
         return await tx.track(this.listIn(tx, { ...rest, ...this.keys.range({ prefix, start, end }) }, onInvalid));
       },
-      put: (key, value, options = {}) =>
+      put: (key: own.CollectionKeyInput<Key>, value: Input, options: TransactionPutOptions = {}) =>
         tx.inOrder(this.keys.stored(key), async (id) => {
           const json = await this.schemaOf(key, schemaIn(id)).encode(value);
           tx.writeNow(id, () => jsonDraftOf(keyOf(id), json, options));

@@ -2,7 +2,7 @@
 
 import { checkArguments, checked, refuse } from "../base/arguments.ts";
 import { detached } from "../base/bytes.ts";
-import { missingAmountIn } from "../base/missing-values.ts";
+import { type Defined, missingAmountIn } from "../base/missing-values.ts";
 import type {
   Bytes,
   Compare,
@@ -63,7 +63,10 @@ export class Key {
   }
 
   /** Returns an operation that stores a value. An `idempotencyKey` belongs in the options of `commit` instead. */
-  put(value: Bytes, options: Omit<PutOperation["put"], "key" | "value"> = {}): PutOperation {
+  put<Given = unknown>(
+    value: Bytes,
+    options: Defined<Omit<PutOperation["put"], "key" | "value">, Given> = {} as never,
+  ): PutOperation {
     return { put: { ...checked(options), key: this.name, value: detached(value) } };
   }
 
@@ -78,6 +81,9 @@ export class Key {
   }
 
   /** Returns an operation that adds `by`, by default 1, to a number. A missing key counts as 0. */
+  increment<Given = unknown>(
+    ...call: [] | [by: number | bigint, limits?: Defined<IncrementLimits, Given> | undefined]
+  ): IncrementOperation;
   increment(by: number | bigint = 1, limits: IncrementLimits = {}): IncrementOperation {
     refuse(missingAmountIn(arguments, 0));
     return { increment: { ...checked(limits), key: this.name, by } };

@@ -61,8 +61,9 @@ function poolOf(address: string): Pool | undefined {
 /** Later requests to this address open new connections. */
 export function replacePool(address: string): void {
   const pool = poolOf(address);
-  if (pool !== undefined)
+  if (pool !== undefined) {
     pools.set(new URL(address).origin, { number: (pool.number + 1) % maxPools, waiting: new Set() });
+  }
 }
 
 /** Node's `WebSocket` would take an idle connection of the first pool. Other constructors refuse options, so it gets them only if needed. */

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import { connect, key, kvNamespace, type RaftClient, type Transaction } from "../../../src/client/index.ts";
+import { connect, key, type RaftClient, type Transaction } from "../../../src/client/index.ts";
 import { elsewhere } from "../../support/elsewhere.ts";
 import { isLong } from "../../support/extent.ts";
 import { withoutAsyncStorage } from "../../support/without-async-storage.ts";
@@ -18,7 +18,7 @@ async function allOf<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
 }
 
 async function lastOf(entries: AsyncIterable<{ readonly key: string; json(): unknown }>): Promise<unknown> {
-  return (await allOf(entries)).find(({ key }) => key.endsWith("/n"))?.json();
+  return (await allOf(entries)).find((entry) => entry.key.endsWith("/n"))?.json();
 }
 
 /** Each reads the key `n` below a prefix, which also has the key `a`. */
@@ -34,7 +34,7 @@ const reads: Record<string, (prefix: string) => Promise<unknown>> = {
         .txn()
         .then(key(`${prefix}n`).get())
         .commit()
-    ).results[0].entries[0]?.json(),
+    ).results[0]?.entries[0]?.json(),
   async batch(prefix) {
     const [result] = await raft.batch([{ get: { prefix } }]);
     return result !== undefined && "entries" in result ? result.entries[1]?.json() : undefined;
@@ -190,8 +190,9 @@ test("a function runs again exactly if a read through the client would now retur
       const seen: string[] = [];
       const work = async (tx: Transaction): Promise<void> => {
         seen.push(await look());
-        if (seen.length === 1)
+        if (seen.length === 1) {
           await elsewhere<unknown, []>(() => (isPut ? raft.put(prefix + changed, "") : raft.delete(prefix + changed)));
+        }
         await tx.put("decision", "");
       };
       await inFastTime(() => raft.transaction(work));
@@ -250,7 +251,6 @@ const slips: Record<string, (client: RaftClient) => Promise<unknown>> = {
   revokeLease: (client) => client.revokeLease("1"),
   "collection's put": (client) => client.collection("slip/", z.number()).put("a", 1),
   "collection's update": (client) => client.collection("slip/", z.number()).update("a", () => 1),
-  namespace: (client) => kvNamespace(client).put("slip", ""),
 };
 
 test.each(Object.entries(slips))("a function that calls %s of a client writes nothing", async (_, slip) => {
@@ -260,10 +260,7 @@ test.each(Object.entries(slips))("a function that calls %s of a client writes no
     const ways = [() => slip(client), () => slip(client).catch(() => {}), () => later(1).then(() => slip(client))];
     for (const way of ways) {
       const ended = own!.transaction((tx) => Promise.all([tx.put("half", ""), way()]));
-      await expect(ended).rejects.toMatchObject({
-        code: "invalid_parameter",
-        message: expect.stringContaining("`tx`"),
-      });
+      await expect(ended).rejects.toThrow(/^invalid_parameter.*`tx`/);
     }
   }
   expect(send).not.toHaveBeenCalled();

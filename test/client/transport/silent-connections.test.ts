@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createSecureServer } from "node:http2";
+import { createSecureServer, type Http2ServerRequest, type Http2ServerResponse } from "node:http2";
 import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -35,7 +35,7 @@ async function startFront() {
   const own = createKeyPair(folder, "own", authority);
   const [ca, cert, key] = [authority.cert, own.cert, own.key].map((path) => readFileSync(path, "utf8"));
   rmSync(folder, { recursive: true });
-  const server = createSecureServer({ cert, key, allowHTTP1: true }, async (request, response) => {
+  const serve = async (request: Http2ServerRequest, response: Http2ServerResponse): Promise<void> => {
     const headers = Object.entries(request.headers).filter(([name]) => /^(?:idem|x-|accept$)/.test(name));
     const body = request.method === "GET" ? null : await buffer(request);
     const init = { headers: Object.fromEntries(headers) as Record<string, string>, body };
@@ -45,7 +45,11 @@ async function startFront() {
     // With this hint, the client keeps its idle connections for ten minutes.
     const hint = request.httpVersion === "1.1" ? { "keep-alive": "timeout=600" } : {};
     response.writeHead(got.status, { ...Object.fromEntries(got.headers), ...hint }).end(await got.text());
-  });
+  };
+  const server = createSecureServer(
+    { cert, key, allowHTTP1: true },
+    (request, response) => void serve(request, response),
+  );
   const [pairs, swallowing] = [new Set<readonly [Socket, Socket]>(), new Set<Socket>()];
   const relay = createServer((outer) => {
     const inner = dial((server.address() as AddressInfo).port, "127.0.0.1");
@@ -100,7 +104,7 @@ const writes = {
   increment: (raft, key) => raft.increment(key),
   patient: (raft, key) => raft.increment(key, 1, { timeoutMs: 120_000 }),
   hurried: (raft, key) => raft.increment(key, 1, { timeoutMs: 3000 }),
-  update: (raft, key) => raft.update(key, (count = 0) => count + 1),
+  update: (raft, key) => raft.update<number>(key, (count = 0) => count + 1),
   transaction: (raft, key) => raft.transaction((tx) => tx.increment(key)),
 } satisfies Record<string, (raft: RaftClient, key: string) => Promise<unknown>>;
 
@@ -115,7 +119,9 @@ describe.skipIf(!hasOpenssl)("after its connections have gone silent", () => {
       await front.timeOf(Promise.all(Array.from({ length: idle }, () => raft.get(key))));
       front.freeze();
       expect(await front.timeOf(writes[name](raft, key))).toBeLessThan(6000);
-      await front.timeOf(expect(raft.getJson(key)).resolves.toBe(1));
+      const count = raft.getJson(key);
+      await front.timeOf(count);
+      expect(await count).toBe(1);
     });
     await fc.assert(law, { seed: 1, numRuns: 12 });
   });

@@ -42,8 +42,9 @@ test.each([true, false])(
     let isWorking = true;
     class PongingSocket extends EagerSocket {
       override send(text?: string): void {
-        if (isWorking && text === "ping")
+        if (isWorking && text === "ping") {
           queueMicrotask(() => this.dispatchEvent(new MessageEvent("message", { data: "pong" })));
+        }
       }
     }
     vi.useFakeTimers().stubGlobal("WebSocket", PongingSocket);

@@ -113,3 +113,8 @@ test("no declaration that is marked as internal is published", () => {
   expect(files).toContain(join("dist", "node", "state-machine.d.ts"));
   expect(files.filter((file) => readFileSync(join(folder, file), "utf8").includes("@internal"))).toEqual([]);
 });
+
+test("the compiler refuses an undefined option exactly where the call would", () => {
+  writeFileSync(join(folder, "options.ts"), readFileSync(join(import.meta.dirname, "undefined-options.ts.txt")));
+  expect(compile(["options.ts"])).toEqual([]);
+});

@@ -40,7 +40,7 @@ export interface ExportOptions extends CallOptions {
 
 interface LoadOptions extends CallOptions {
   /** A repeated call with the same key resumes where the earlier one stopped. */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string | null | undefined;
   /** The prefix of the new keys. */
   readonly prefix?: string;
   /** Keeps existing keys. */

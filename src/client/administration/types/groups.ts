@@ -62,7 +62,7 @@ export interface GroupDeletionOptions extends CallOptions {
    */
   readonly epoch?: number | undefined;
   /** Makes a repetition safe: it does not delete a new group that has taken the name meanwhile. */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string | null | undefined;
 }
 
 export interface GroupDeletion {
