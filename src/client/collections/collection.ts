@@ -15,7 +15,7 @@ import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
 import { jsonDraftOf, type TransactionPutOptions, withSum } from "../transactions/drafts.ts";
-import { OwnCalls } from "../transactions/own-calls.ts";
+import { OwnCalls } from "../keys/own-calls.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
 import {

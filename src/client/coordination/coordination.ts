@@ -4,7 +4,7 @@
  * Locks and elections are both queues of waiters, so they share these functions.
  */
 
-import { OwnCalls } from "../transactions/own-calls.ts";
+import { OwnCalls } from "../keys/own-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { callOptions, checkArguments, checked, invalid } from "../base/arguments.ts";
 import { bytesOf, percent, textOf } from "../base/bytes.ts";

@@ -1,7 +1,7 @@
 /** Copies and moves keys, a page at a time. */
 
 import { encodeBase64 } from "../../support/bytes/base64.ts";
-import { OwnCalls } from "../transactions/own-calls.ts";
+import { OwnCalls } from "./own-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, refuse, writeOptions } from "../base/arguments.ts";
 import { bytesOf } from "../base/bytes.ts";

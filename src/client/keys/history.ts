@@ -1,6 +1,6 @@
 /** Reads the history of a key, and reverts the key to an earlier revision. */
 
-import { OwnCalls } from "../transactions/own-calls.ts";
+import { OwnCalls } from "./own-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, conditionOptions, readOptions, writeOptions } from "../base/arguments.ts";
 import { percent } from "../base/bytes.ts";
