@@ -70,14 +70,16 @@ describe("the addresses", () => {
 
   test("take the parameters that are described, and no others", async () => {
     const taken: Record<string, readonly string[]> = {};
-    for (const one of described.filter(({ operation }) => operation.query !== null)) {
+    // Monitors add parameters of their own to `/readyz`.
+    const strict = described.filter(({ path }) => !path.endsWith("/readyz"));
+    for (const one of strict.filter(({ operation }) => operation.query !== null)) {
       const response = await new TestClient().send(one.method, `${one.path}?no-such=1`);
       const { error } = await response.json<ErrorBody>();
       taken[nameOf(one)] = / This path takes (.*)\.$/.exec(error.message)?.[1]?.split(", ").toSorted() ?? [
         error.message,
       ];
     }
-    const expected = described.flatMap((one) => {
+    const expected = strict.flatMap((one) => {
       const names = Object.keys(queryOf(one.operation));
       return names.length === 0 ? [] : [[nameOf(one), names.toSorted()] as const];
     });

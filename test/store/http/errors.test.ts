@@ -108,7 +108,6 @@ test("unknown and repeated parameters are refused", async () => {
     ["DELETE", "/v1/kv/a?timeout=1s&timeout=2s"],
     ["GET", "/v1/cluster?node=n1"],
     ["GET", "/metrics?x"],
-    ["GET", "/readyz?consistency=stale"],
   ] as const) {
     expect(await failure(await client.send(method, path))).toMatchObject({ status: 400, code: "invalid_parameter" });
   }

@@ -33,7 +33,8 @@ describe.each(describeOperations().filter(({ path }) => path !== "/healthz"))("$
   const parameters = Object.keys(queryOf(operation));
   const json = body?.content["application/json"];
 
-  test("refuses an unknown parameter", async () => {
+  // Monitors add parameters to `/readyz` too.
+  test.skipIf(operation.path === "/readyz")("refuses an unknown parameter", async () => {
     const law = fc.property(unknownNames(parameters), async (name) => {
       const expected = parameters.length === 0 ? "takes no parameters" : `Unknown parameter ${name}`;
       expect(await refusalOf(method, `${path}&${name}=1`)).toContain(expected);
