@@ -35,7 +35,10 @@ async function tokenFor(admin: Send, group: string, role = "writer"): Promise<{ 
   return await (await admin("POST tokens", undefined, { body })).json();
 }
 
-test("a revocation ends the connections of that token alone, in whichever isolate they began", async () => {
+test.each([
+  ["DELETE tokens/ID", undefined, "unauthorized", 401],
+  ["PATCH tokens/ID", '{"groups":["another"]}', "forbidden", 403],
+])("%s ends the connections of that token alone, in whichever isolate they began", async (line, body, code, status) => {
   const group = new TestGroup();
   const [admin, other] = [isolate(), isolate()];
   const base = `groups/${group.name}`;
@@ -52,13 +55,11 @@ test("a revocation ends the connections of that token alone, in whichever isolat
   const [leakedStream, stream] = (await open("stream")) as [TestSocket, TestSocket];
   const events = await other(`GET ${base}/watch?key=a`, leaked.token);
   const allEvents = events.text();
-  // The connections outlive the right to open them.
-  await admin(`PATCH tokens/${leaked.id}`, undefined, { body: JSON.stringify({ groups: ["another"] }) });
-  const revoked = await admin(`DELETE tokens/${leaked.id}?disconnect=true`);
-  expect(await revoked.json()).toEqual({ id: leaked.id, deleted: true, unreached: [] });
+  const changed = await admin(line.replace("ID", leaked.id), undefined, body === undefined ? {} : { body });
+  expect(await changed.json()).toMatchObject({ id: leaked.id, unreached: [] });
   await Promise.all([leakedWatch.end(), leakedStream.end()]);
-  expect(await allEvents).toContain("unauthorized");
-  expect((await upgrade("stream", leaked.token)).status).toBe(401);
+  expect(await allEvents).toContain(code);
+  expect((await upgrade("stream", leaked.token)).status).toBe(status);
   stream.send('{"put":{"key":"a","value":"1"}}');
   expect(await stream.read(1)).toEqual([expect.stringContaining('"revision"')]);
   expect([watch.closed, stream.closed]).toEqual([null, null]);

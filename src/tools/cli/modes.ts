@@ -335,10 +335,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token show": reading({ uses: [...deployment, table] }),
   "token usage": reading({ uses: [...group, table] }),
   "token list": reading({ uses: [...deployment, table] }),
-  "token create": [
-    { when: has("--groups"), uses: [...deployment, ...rights] },
-    { uses: [...deployment, ...rights], hints: rightsHints },
-  ],
+  "token create": [{ uses: [...group, ...rights], oneOf: [["--group", "--groups"]] }],
   "token update": [{ uses: [...deployment, table], oneOf: [["--prefix", "--all-keys"]], hints: rightsHints }],
   "token rotate": [{ uses: deployment }],
   "token revoke": [{ uses: deployment, hints: { "--group": "A token is revoked in all groups at once." } }],

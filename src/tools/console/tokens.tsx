@@ -141,7 +141,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           kind="danger"
           close={() => setDialog(null)}
           perform={async () => {
-            await session.admin.revokeToken(dialog.revokes.id, { disconnect: true });
+            await session.admin.revokeToken(dialog.revokes.id);
             page.reload();
           }}
         >
@@ -269,7 +269,12 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
           ))}
         </select>
       </label>
-      <Field label="Groups" value={groups} onInput={setGroups} hint="Separated by commas. Empty: all." />
+      <Field
+        label="Groups"
+        value={groups}
+        onInput={setGroups}
+        hint={`Separated by commas, or * for all. Empty: ${session.group}.`}
+      />
       {(role !== "admin" || prefixes !== "") && (
         <Field
           label="Keys that begin with"

@@ -32,7 +32,7 @@ test("a token is created, changed, rotated and revoked", async () => {
   expect((await open(undefined, rotated.token).admin.whoAmI()).name).toBe("till");
   await expect(open(undefined, token).admin.whoAmI()).rejects.toMatchObject({ code: "unauthorized" });
 
-  expect(await admin.revokeToken(id, { disconnect: true })).toEqual({ id, deleted: true, unreached: [] });
+  expect(await admin.revokeToken(id)).toEqual({ id, deleted: true, unreached: [] });
   expect(await admin.listTokens()).toEqual({ tokens: [], cursor: null });
 });
 

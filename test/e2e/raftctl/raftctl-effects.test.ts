@@ -325,7 +325,7 @@ test("a restore that can't be continued does not advise that", async () => {
   expect(errors).not.toMatch(/--continue first|may have taken effect/);
 });
 
-test("--disconnect reaches the server with each change of a token", async () => {
+test("each change of a token accepts --disconnect", async () => {
   await raftctl.run("raftctl token create leaked --role reader --groups default");
   for (const command of ["update", "rotate", "revoke"]) {
     const { code, output } = await raftctl.run(`raftctl token ${command} leaked --disconnect --json`);

@@ -23,7 +23,7 @@ class Deployment {
   }
 
   async create(rights: object): Promise<Token> {
-    const response = await this.call("POST", "/v1/tokens", { name: "ann", role: "writer", ...rights });
+    const response = await this.call("POST", "/v1/tokens", { name: "ann", role: "writer", groups: ["*"], ...rights });
     if (response.status !== 201) throw new Error(await response.text());
     return await response.json<Token>();
   }
@@ -76,7 +76,7 @@ test("a token is created, shown, changed, rotated and deleted", async () => {
   expect(await (await deployment.call("GET", "/v1/token", undefined, as(made))).json()).toEqual({ id, ...own });
 
   const change = await deployment.call("PATCH", `/v1/tokens/${id}`, { role: "reader", expires_at: "never" });
-  expect(await change.json()).toEqual({ id, ...rights, role: "reader", expires_at: null });
+  expect(await change.json()).toEqual({ id, ...rights, role: "reader", expires_at: null, unreached: [] });
   const rotated = await (await deployment.call("POST", `/v1/tokens/${id}/rotate`)).json<Token>();
   for (const one of [made, rotated]) expect((await deployment.admin.get("/v1/token", as(one))).status).toBe(200);
   expect((await deployment.call("DELETE", `/v1/tokens/${id}`)).status).toBe(200);

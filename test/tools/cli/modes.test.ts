@@ -117,7 +117,7 @@ test.each([
   ["restore --into a --time 2030-01-01T00:00:00Z --revision 1", "Use either --time or --revision."],
   ["del --from-key job/1 job/2", "del of a range does not use --from-key."],
   ["del --prefix --from-key job/", "Use either --prefix or --from-key."],
-  ["token create a --role reader --group f", "token create does not use --group."],
+  ["token create a --role reader --group f --groups g", "Use either --group or --groups."],
   ["del k --prefix --prefix=false", "--prefix is given twice, with different values."],
   ["restore --into a --exact --yes=0 -y", "--yes is given twice, with different values."],
   ["lock t echo deploy --group prod", "--group can belong to raftctl or to echo."],

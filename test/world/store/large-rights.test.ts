@@ -67,7 +67,7 @@ test("a revocation disconnects at all healthy nodes while a region hangs", async
     const groups = Array.from({ length: 20 }, (_, at) => `g${10 + at}`);
     await Promise.all(groups.map((group) => user.ask("PUT", `groups/${group}`)));
     silence(world, /^g\d+\/n3/);
-    const { text } = await user.ask("DELETE", `tokens/${id}?disconnect=true&timeout=60s`);
+    const { text } = await user.ask("DELETE", `tokens/${id}?timeout=60s`);
     expect(JSON.parse(text)).toMatchObject({ unreached: groups.map((group) => `${group}/n3`) });
   });
 });

@@ -26,7 +26,7 @@ export interface Caller {
 }
 
 export interface Disconnection {
-  /** With `disconnect`: the nodes and groups that may still have connections of the token. */
+  /** After a change: the nodes and groups that may still have connections with lost rights. Repeat the call to end them. */
   readonly unreached?: readonly string[];
 }
 
@@ -66,14 +66,14 @@ export interface TokenChange {
   readonly quotas?: { readonly [Name in keyof Quotas]?: number | null | undefined } | undefined;
 }
 
-/** By default a token covers all groups and keys, has no quotas, and never expires. */
+/** By default a token covers all keys of the client's group, has no quotas, and never expires. */
 export interface NewToken extends TokenChange {
   readonly name: string;
   readonly role: TokenRole;
 }
 
 export interface DisconnectOptions extends CallOptions {
-  /** Also closes the token's open connections. */
+  /** Has no effect. Connections end whenever the token loses a right. */
   readonly disconnect?: boolean | undefined;
 }
 

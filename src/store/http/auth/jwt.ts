@@ -131,7 +131,7 @@ function readRule(rule: unknown, at: number): Rule {
   if (claim !== undefined && typeof claim !== "string") throw misconfigured(`${path}.claim must be a string`);
   if ((claim === undefined) !== (value === undefined)) throw misconfigured(`${path} needs both claim and value`);
   try {
-    return { claim, value, rights: readRights({ name: "jwt", ...rights }) };
+    return { claim, value, rights: readRights({ name: "jwt", ...rights }, ["*"]) };
   } catch (error) {
     if (error instanceof ApiError) throw misconfigured(`${path}: ${error.message}`);
     throw error;

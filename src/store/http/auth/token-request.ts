@@ -24,13 +24,17 @@ const maxGroups = 100;
 export const unlimited = { groups: ["*"], prefixes: [], expiresAtMs: null, quotas: noQuotas } as const;
 const encoder = new TextEncoder();
 
-/** The rights of a new token. */
-export function readRights(body: unknown): Rights {
+/**
+ * The rights of a new token.
+ *
+ * @param groups its groups if the body names none
+ */
+export function readRights(body: unknown, groups: readonly string[]): Rights {
   const fields = fieldsOf(body, "", rightsFields);
   const [name, role] = [fields.text("name"), fields.choice("role", roles)];
   if (name === undefined) return fields.refuse("name", "is required: it is the author of what the token writes");
   if (role === undefined) return fields.refuse("role", `is required: ${roles.join(", ")}`);
-  return changed({ name, role, ...unlimited }, fields);
+  return changed({ name, role, ...unlimited, groups }, fields);
 }
 
 /** Returns a token with the changes of a request's body. A field that the body leaves out keeps its value. */

@@ -26,7 +26,7 @@ const moment = nullable({ type: "string", format: "date-time" });
 const quotas = { keys: limit, bytes: limit, requests_per_second: limit };
 const identity = { name: textThat("The author of what the token writes."), role: oneOf("reader", "writer", "admin") };
 const rights = {
-  groups: described(listOf(text), 'Names of groups, or their prefixes and a "*". Default: all.'),
+  groups: described(listOf(text), 'Names of groups, or their prefixes and a "*". Default: the group `default`.'),
   prefixes: described(listOf(text), "The prefixes of the keys, locks and elections that it may use. Default: all."),
   expires_at: moment,
   quotas: objectOf(quotas),
@@ -35,10 +35,13 @@ const occasional = {
   created_by: textThat("The admin that created it, unless that was `API_TOKEN`."),
   deleted_groups: described(listOf(text), "Groups that it could use until they were deleted."),
   warning: textThat("After a change: rights that are seldom what was meant."),
-  unreached: described(listOf(text), "After `disconnect`: nodes and groups that may still have connections."),
+  unreached: described(
+    listOf(text),
+    "After a change: nodes and groups that may still have connections with lost rights. Repeat the request.",
+  ),
 };
 const shown = { id: text, ...identity, ...rights, created_at: text, ...optional(occasional) };
-const changeParameters = { disconnect: flag("Also ends the token's open connections.") };
+const changeParameters = { disconnect: flag("Has no effect. Connections end whenever the token loses a right.") };
 const wanted = {
   ...rights,
   prefixes: either(rights.prefixes, oneOf("all")),
@@ -82,7 +85,7 @@ export function tokensDescription(): ResourceDescription {
         id: "createToken",
         summary: "Creates a token.",
         description:
-          "Without `groups`, `prefixes`, `quotas` and `ttl`, it covers everything and never expires. " +
+          "Without `groups`, `prefixes`, `quotas` and `ttl`, it covers all keys of the group `default` and never expires. " +
           "A token with prefixes can't list all leases, read metrics, or use a lease with keys outside its prefixes. " +
           "Tokens with identical prefixes share their leases, except on command streams.",
         body: jsonData(objectOf({ ...identity, ...optional(wanted) }), example),
@@ -102,7 +105,7 @@ export function tokensDescription(): ResourceDescription {
       },
       "DELETE /v1/tokens/{token}": {
         id: "deleteToken",
-        summary: "Revokes a token.",
+        summary: "Revokes a token, and ends its watches and streams.",
         query: changeParameters,
         answers: ok("It is deleted.", { type: "object" }),
       },

@@ -64,6 +64,9 @@ export function forgetChangedTokens(app: ApiApp, directory: TokenDirectory): voi
   });
 }
 
+/** Clients send `disconnect=true`, without which a Worker of 0.10.0 leaves connections open. It has no effect here. */
+const changeQuery = ["disconnect"];
+
 export const tokenRoutes = [
   plainResource("/v1/token", { GET: { query: null, handle: showCaller } }),
   plainResource("/v1/tokens", {
@@ -72,11 +75,11 @@ export const tokenRoutes = [
   }),
   plainResource("/v1/tokens/:id", {
     GET: administer(show),
-    PATCH: { query: ["disconnect"], hasBody: true, handle: administer(change) },
-    DELETE: { query: ["disconnect"], handle: administer(remove) },
+    PATCH: { query: changeQuery, hasBody: true, handle: administer(change) },
+    DELETE: { query: changeQuery, handle: administer(remove) },
   }),
   plainResource("/v1/tokens/:id/rotate", {
-    POST: { query: ["disconnect"], hasBody: true, handle: administer(rotate) },
+    POST: { query: changeQuery, hasBody: true, handle: administer(rotate) },
   }),
   resource("/v1/users", { GET: { query: ["cursor"], handle: listUsers } }),
 ];
@@ -93,7 +96,7 @@ function showCaller({ c }: RouteCall): Response {
 /** The response has the token's text, which is not stored and never shown again. */
 async function create({ c, tokens, by }: Administration): Promise<Response> {
   refuseIdempotency(c.req.raw.headers, "after a lost response, list the tokens and delete what you can't use");
-  const rights = readRights(await readJsonBody(c.req.raw));
+  const rights = readRights(await readJsonBody(c.req.raw), [defaultGroup]);
   const [id, secret] = [drawId(), drawSecret()];
   const creator = by.by_token === null ? {} : { createdBy: by.by };
   const record: TokenRecord = { ...rights, ...creator, createdAtMs: Date.now(), secrets: [await stored(secret)] };
@@ -117,7 +120,7 @@ async function change({ c, tokens, by, disconnect }: Administration): Promise<Re
   const changes = await readJsonBody(c.req.raw);
   const { position, ...token } = await tokens.change(idOf(c), (record) => changeRights(record, changes));
   logAccess({ event: "token_changed", name: token.record.name, token: token.id, ...by });
-  const body = { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect(token.reach)) };
+  const body = { ...tokenJson(token), ...warningOf(token.record), ...(await disconnect()) };
   return jsonResponse(200, body, position);
 }
 
@@ -141,7 +144,7 @@ async function rotate({ c, tokens, by, disconnect }: Administration): Promise<Re
   });
   logAccess({ event: "token_rotated", name: token.record.name, token: token.id, ...by });
   const body = { ...secretJson(token, secret), earlier_until: new Date(untilMs).toISOString() };
-  return jsonResponse(200, { ...body, ...(await disconnect(token.reach)) }, position);
+  return jsonResponse(200, { ...body, ...(await disconnect()) }, position);
 }
 
 function secretJson(token: StoredToken, secret: string): object {
@@ -153,19 +156,19 @@ async function remove({ c, tokens, by, disconnect }: Administration): Promise<Re
   const found = await tokens.find(id);
   if (found === undefined) {
     // An earlier request may have deleted the token and left its connections.
-    await disconnect(["*"]);
+    await disconnect();
     throw unknownToken();
   }
   const position = await tokens.delete(id);
   logAccess({ event: "token_deleted", name: found.record.name, token: id, ...by });
-  return jsonResponse(200, { id, deleted: true, ...(await disconnect(found.reach)) }, position);
+  return jsonResponse(200, { id, deleted: true, ...(await disconnect()) }, position);
 }
 
 interface Administration extends Pick<GroupRequest, "c" | "parameters"> {
   readonly tokens: TokenStore;
   readonly by: ReturnType<typeof authorOf>;
-  /** Ends the token's connections to these groups if the request asks for that. Returns the fields for the response. */
-  readonly disconnect: (groups: readonly string[]) => Promise<object>;
+  /** Ends the connections that have rights which the token has lost. Returns the fields for the response. */
+  readonly disconnect: () => Promise<{ readonly unreached: readonly string[] }>;
 }
 
 /** Adapts a handler that only an admin of the whole deployment may call. */
@@ -177,9 +180,7 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
     const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
     const target = callerTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes);
     const system = administeredSystem({ ...target, memory: enterRequest(c.req.raw, target.timeoutMs) });
-    const disconnects = parameters.firmFlag("disconnect");
-    const disconnect = async (groups: readonly string[]): Promise<object> =>
-      disconnects ? { unreached: await disconnectToken(cluster, system, idOf(c), groups) } : {};
+    const disconnect = async () => ({ unreached: await disconnectToken(cluster, system, idOf(c)) });
     return handle({ c, parameters, tokens: new TokenStore(cluster, system), by: authorOf(access), disconnect });
   };
 }

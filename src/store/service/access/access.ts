@@ -107,6 +107,12 @@ export const bindingName = "binding";
  */
 export const openingAgeMs = 1000;
 
+/**
+ * How long the watch of a limited client may last. The client must then open another connection, and the Worker
+ * authorizes it again.
+ */
+export const maxWatchMs = 5 * 60_000;
+
 /** The header by which a node can later find the connections of a token. */
 export function callerHeaders(access: Access | undefined): Readonly<Record<string, string>> {
   return access !== undefined && isTokenId(access.scope) ? { [callerHeader]: access.scope } : {};

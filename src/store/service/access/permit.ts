@@ -12,6 +12,7 @@ import {
   type Access,
   callerHeaders,
   laterCheck,
+  maxWatchMs,
   openingAgeMs,
   presentAccess,
   quotaBytesOf,
@@ -34,12 +35,8 @@ declare module "../../../group/base/target.ts" {
   interface Rights extends Access {}
 }
 
-/**
- * How long the connection of a limited client may last, for commands and for a watch. The client must then open another
- * connection, and the Worker authorizes it again.
- */
+/** Like `maxWatchMs`, for a stream of commands. */
 const maxCommandsMs = 60_000;
-const maxWatchMs = 5 * 60_000;
 
 function endOf({ expiresAtMs }: Access, maxMs: number): number {
   return Math.min(Date.now() + maxMs, expiresAtMs ?? Number.POSITIVE_INFINITY);

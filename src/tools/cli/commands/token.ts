@@ -3,7 +3,6 @@
 import { type Command, Option } from "commander";
 import type {
   Caller,
-  DisconnectOptions,
   Disconnection,
   Quotas,
   RaftAdmin,
@@ -28,10 +27,6 @@ interface Rights {
   readonly maxKeys?: number;
   readonly maxBytes?: number;
   readonly maxRequests?: number;
-}
-
-interface Disconnecting {
-  readonly disconnect?: boolean;
 }
 
 const roles = ["reader", "writer", "admin"];
@@ -79,16 +74,16 @@ export function addTokenCommand(program: Command): void {
       warn(created, context);
       await printSecret(created, context);
     });
-  addRightsOptions(create);
+  addRightsOptions(create, " (default: the group of this command)");
   const update = token
     .command("update")
     .description("change what a token may do")
     .argument("<token>", "its name or id")
     .addOption(new Option("--role <role>", "what it may do").choices(roles))
-    .action(async (named: string, flags: Rights & Disconnecting) => {
+    .action(async (named: string, flags: Rights) => {
       const context = contextOf(update);
       const updated = await context.connection.administer(async (admin) => {
-        return await admin.updateToken(await idOf(named, admin), changeOf(flags), optionsOf(flags, context));
+        return await admin.updateToken(await idOf(named, admin), changeOf(flags));
       });
       warn(updated, context);
       await print([updated], context);
@@ -101,11 +96,11 @@ export function addTokenCommand(program: Command): void {
     .description("replace the secret of a token, and print the new one")
     .argument("<token>", "its name or id")
     .option("--overlap <duration>", "how long the earlier secret still works", parseDuration)
-    .action(async (named: string, flags: Disconnecting & { readonly overlap?: number }) => {
+    .action(async (named: string, flags: { readonly overlap?: number }) => {
       const overlap = flags.overlap === undefined ? undefined : `${flags.overlap}ms`;
       const context = contextOf(rotate);
       const rotated = await context.connection.administer(async (admin) => {
-        return await admin.rotateToken(await idOf(named, admin), { overlap, ...optionsOf(flags, context) });
+        return await admin.rotateToken(await idOf(named, admin), { overlap });
       });
       await printSecret(rotated, context);
       if (flags.overlap !== 0) {
@@ -118,35 +113,28 @@ export function addTokenCommand(program: Command): void {
     .command("revoke")
     .description("revoke a token")
     .argument("<token>", "its name, id or secret")
-    .action(async (named: string, flags: Disconnecting) => {
+    .action(async (named: string) => {
       const context = contextOf(revoke);
       const result = await context.connection.administer(async (admin) => {
-        return await admin.revokeToken(await idOf(named, admin), optionsOf(flags, context));
+        return await admin.revokeToken(await idOf(named, admin));
       });
       const { id } = result;
       await (context.output.isJson ? context.output.json(result) : context.output.line(`token ${id} revoked`));
       requireDisconnected(result, `token revoke ${id}`);
     });
-  for (const command of [update, rotate, revoke]) command.option("--disconnect", "also close its open connections now");
+  // Scripts for 0.10.0 pass it.
+  for (const command of [update, rotate, revoke]) command.addOption(new Option("--disconnect").hideHelp());
 }
 
 /**
- * With `--disconnect`, the server closes the token's connections group by group until its time is up. So the request
- * passes on `--timeout`.
- */
-function optionsOf({ disconnect }: Disconnecting, { connection }: Context): DisconnectOptions {
-  return disconnect === true ? { disconnect, timeoutMs: connection.timeoutMs } : {};
-}
-
-/**
- * Throws if `--disconnect` has not reached all groups.
+ * Throws unless the server has ended the token's connections in all groups.
  *
  * @param command a command for the hint, which disconnects again and changes nothing else
  */
 function requireDisconnected({ unreached = [] }: Disconnection, command: string): void {
   if (unreached.length === 0) return;
-  const message = `The token may still have connections to ${unreached.join(", ")}.`;
-  throw new CliError(message, exitCode.ambiguous, `To try again: raftctl ${command} --disconnect`);
+  const message = `The change is stored, but connections to ${unreached.join(", ")} may keep their rights for five minutes.`;
+  throw new CliError(message, exitCode.ambiguous, `To try again: raftctl ${command}`);
 }
 
 async function listTokens(admin: RaftAdmin): Promise<readonly Token[]> {
@@ -174,9 +162,9 @@ async function idOf(named: string, admin: RaftAdmin): Promise<string> {
     : new CliError(`Several tokens are named ${named}: ${ids.join(", ")}.`, exitCode.usage, "Give the id of one.");
 }
 
-function addRightsOptions(command: Command): void {
+function addRightsOptions(command: Command, groupsDefault = ""): void {
   command
-    .option("--groups <names>", "group names, or prefixes followed by *, separated by commas", (text) =>
+    .option("--groups <names>", `group names, or prefixes followed by *, separated by commas${groupsDefault}`, (text) =>
       text.split(","),
     )
     .option("--prefix <text>", "only keys with this prefix; can be repeated", collect)

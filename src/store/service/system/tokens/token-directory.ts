@@ -10,9 +10,9 @@ import { ApiError } from "../../../../group/base/errors.ts";
 import { logAccess } from "../../../../group/base/log.ts";
 import { type LookupContext, RecordCache } from "../record-cache.ts";
 import type { Target } from "../../../../group/base/target.ts";
-import { digestOf, matchesSecret, type ReadToken } from "../../access/secret.ts";
+import { digestOf, type ReadToken } from "../../access/secret.ts";
 import { TokenNames } from "./token-names.ts";
-import { accessOf, type TokenRecord, TokenStore } from "./token-store.ts";
+import { accessOf, endOfSecret, type TokenRecord, TokenStore } from "./token-store.ts";
 
 interface Known {
   readonly record: TokenRecord;
@@ -45,22 +45,18 @@ export class TokenDirectory extends RecordCache<Known> {
     const check = async (lookup: LookupContext, maxAgeMs?: number): Promise<Access> => {
       const token = await this.get(id, lookup, maxAgeMs);
       if (token !== undefined) {
-        const reason = validationError(token.record, digest, Date.now());
+        const endMs = endOfSecret(token.record, digest);
         const isPeerOf = (name: string): Promise<boolean> =>
           this.names.hasPrefixesOf(name, token.record, { env, keepAlive });
         const prefixesOfName = (name: string) => this.names.prefixesOf(name, { env, keepAlive });
-        if (reason === null) return { ...token.access, renew, isPeerOf, prefixesOfName };
+        // A connection must end with the secret that has opened it, such as at the end of a rotation's overlap.
+        const expiresAtMs = Number.isFinite(endMs) ? endMs : null;
+        if (endMs > Date.now()) return { ...token.access, expiresAtMs, renew, isPeerOf, prefixesOfName };
+        const reason = endMs === token.record.expiresAtMs ? "expired" : "wrong_secret";
         logAccess({ event: "unauthorized", token: id, name: token.record.name, reason });
       }
       throw new ApiError("unauthorized", "This token is wrong, revoked or expired.");
     };
     return await check(context);
   }
-}
-
-/** Null if the secret with this digest is valid. */
-function validationError({ secrets, expiresAtMs }: TokenRecord, digest: string, nowMs: number): string | null {
-  const valid = secrets.filter(({ sha256, untilMs }) => matchesSecret(digest, sha256) && (untilMs ?? Infinity) > nowMs);
-  if (valid.length === 0) return "wrong_secret";
-  return expiresAtMs !== null && expiresAtMs <= nowMs ? "expired" : null;
 }

@@ -28,10 +28,11 @@ import {
   single,
 } from "../../../model/operations.ts";
 import { Deadline } from "../../../../support/time/time.ts";
-import { isTokenId } from "../../access/secret.ts";
+import { isTokenId, matchesSecret } from "../../access/secret.ts";
 
 export const tokenPrefix = "tokens/";
 const maxFormerPrefixes = 16;
+const maxRecentRecords = 50;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const nothing = new Uint8Array(0);
@@ -72,6 +73,12 @@ export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
   return isKnown ? (record as unknown as TokenRecord) : undefined;
 }
 
+/** The time until which the secret with this digest is valid. 0 if the token has no such secret. */
+export function endOfSecret({ secrets, expiresAtMs }: TokenRecord, digest: string): number {
+  const secret = secrets.find(({ sha256 }) => matchesSecret(digest, sha256));
+  return secret === undefined ? 0 : Math.min(secret.untilMs ?? Infinity, expiresAtMs ?? Infinity);
+}
+
 export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
   const keys = prefixes.map((prefix) => encoder.encode(prefix));
@@ -87,11 +94,6 @@ export interface StoredToken {
 
 interface Found extends StoredToken {
   readonly revision: number;
-  /**
-   * The groups in which the token may have open connections. If its record has ever changed, the earlier groups are
-   * unknown, so this is `*`.
-   */
-  readonly reach: readonly string[];
 }
 
 export interface TokenPage {
@@ -122,7 +124,7 @@ export class TokenStore {
     if (item === null) return undefined;
     const record = decodeRecord(item.value ?? nothing);
     if (record === undefined) throw notUnderstood({ position });
-    return { id, record, revision: item.modRevision, reach: item.version > 1 ? ["*"] : record.groups };
+    return { id, record, revision: item.modRevision };
   }
 
   /** Throws `not_found` for an unknown id. */
@@ -130,6 +132,17 @@ export class TokenStore {
     const found = isTokenId(id) ? await this.find(id) : undefined;
     if (found === undefined) throw unknownToken();
     return found;
+  }
+
+  /**
+   * The records that a token has had since a time, the present one first. Undefined stands for a deleted token. Returns
+   * null if the history does not have them all.
+   */
+  async recordsSince(id: string, timeMs: number): Promise<readonly (TokenRecord | undefined)[] | null> {
+    const query = { kind: "history", key: keyOf(id), before: 0, limit: maxRecentRecords, withValues: true } as const;
+    const { items } = await this.store.query("history", { ...query, withUpdates: true });
+    const first = items.findIndex(({ update, version }) => version === 1 || (update?.timeMs ?? timeMs) < timeMs);
+    return first < 0 ? null : items.slice(0, first + 1).map(({ value }) => decodeRecord(value ?? nothing));
   }
 
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
@@ -153,17 +166,14 @@ export class TokenStore {
   }
 
   /** Throws `not_found` for an unknown id. */
-  async change(
-    id: string,
-    edit: (record: TokenRecord) => TokenRecord,
-  ): Promise<StoredToken & Pick<Found, "reach"> & { position: Position }> {
+  async change(id: string, edit: (record: TokenRecord) => TokenRecord): Promise<StoredToken & { position: Position }> {
     for (const deadline = new Deadline(this.store.target.timeoutMs); ;) {
       const found = await this.get(id);
       const record = await this.withEpochs(withFormerPrefixes(edit(found.record), found.record), found.record.groups);
       const unchanged = keyHas(keyOf(id), "mod", found.revision);
       const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
       const { txn, position } = await this.store.txn(conditional(put, [unchanged], keyOf(id)));
-      if (txn.succeeded) return { id, record, reach: found.reach, position };
+      if (txn.succeeded) return { id, record, position };
       if (deadline.remainingMs <= 0) throw new ApiError("overloaded", "Other requests keep changing this token.");
     }
   }
