@@ -7,6 +7,9 @@
  */
 
 import { sha256 } from "../../support/bytes/digest.ts";
+import { isFromOtherOrigin } from "../../support/origin.ts";
+import { readAccessSettings } from "../../support/settings/access.ts";
+import { logAccess } from "../../group/base/log.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
 import { wholeJsonUpTo } from "../codec/bounded-json.ts";
@@ -43,6 +46,14 @@ export async function connectTo(target: Target, request: Request, options: Conne
   if (request.headers.get("upgrade")?.toLowerCase() !== "websocket") {
     const headers = { "content-type": "text/javascript; charset=utf-8", "cache-control": "max-age=300" };
     return new Response(liveModule, { headers });
+  }
+  // Any page can open a WebSocket with the user's cookies. Cloudflare Access makes its header from one.
+  const isSignedIn = request.headers.has("cookie") || request.headers.has("cf-access-jwt-assertion");
+  if (isSignedIn && isFromOtherOrigin(request, () => readAccessSettings(target.env).origins)) {
+    // A page can't read the response to a WebSocket request, so the log has the reason too.
+    logAccess({ event: "forbidden", reason: "other_origin", origin: request.headers.get("origin") });
+    const advice = "To allow it, list the origin in RAFT_ACCESS.origins.";
+    return new Response(`A page of another origin may not connect with your cookies. ${advice}`, { status: 403 });
   }
   const encoded = encodeLiveRequest(await requestOf(new URL(request.url).searchParams, options));
   if (encoded.length > maxRequestBytes) {

@@ -5,7 +5,7 @@
  * `access` for the caller's rights.
  */
 
-import { type AccessSettings, readAccessSettings } from "./access/access-settings.ts";
+import { type AccessSettings, readAccessSettings } from "../../support/settings/access.ts";
 import {
   type Env,
   isIdentifier,

@@ -13,7 +13,7 @@ import { createProject } from "../../../src/tools/cli/init/create.ts";
 import { describeLatency, describeTolerance, parseLayout } from "../../../src/tools/cli/init/layouts.ts";
 import { chooseSource } from "../../../src/tools/cli/init/origin.ts";
 import { Output } from "../../../src/tools/cli/terminal/output.ts";
-import { readAccessSettings } from "../../../src/store/service/access/access-settings.ts";
+import { readAccessSettings } from "../../../src/support/settings/access.ts";
 import { type Env, readMembers, readRepair } from "../../../src/support/settings/env.ts";
 import { settingFindings } from "../../../src/deployment/health/setting-warnings.ts";
 import { readTiming } from "../../../src/support/settings/timing.ts";

@@ -24,6 +24,7 @@ import { matchesSecret, readToken, resemblesToken } from "../../service/access/s
 import { TokenDirectory } from "../../service/system/tokens/token-directory.ts";
 import { UserDirectory } from "../../service/system/users/user-directory.ts";
 import { type Env, hasStore } from "../../../support/settings/env.ts";
+import { isFromOtherOrigin } from "../../../support/origin.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import { maxTimeoutMs, rawPath } from "../group-request.ts";
 import { unauthorized } from "./caller.ts";
@@ -70,7 +71,7 @@ export class Authorizer {
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
       // Cloudflare Access makes its header from a cookie, which a browser also sends for the pages of other origins.
-      if (given === undefined && isFromOtherOrigin(request, env)) {
+      if (given === undefined && isFromOtherOrigin(request, () => accessSettingsOf(env).origins)) {
         logAccess({ event: "forbidden", reason: "other_origin", origin: request.headers.get("origin") });
         const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
         throw new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
@@ -157,9 +158,10 @@ export function isFromFirstAdmin(request: Request, env: Env): boolean {
 export function isOpen(request: Request, env: Env): boolean {
   if (env.RAFT_OPEN !== "loopback" || !loopback.test(request.url)) return false;
   const origin = request.headers.get("origin");
-  if (isFromOtherOrigin(request, env, origin)) return false;
+  const listed = (): readonly string[] => accessSettingsOf(env).origins;
+  if (isFromOtherOrigin(request, listed)) return false;
   // A proxy on this machine may have replaced the host of a page from elsewhere.
-  return origin === null || loopback.test(origin) || isListedOrigin(origin, env);
+  return origin === null || loopback.test(origin) || listed().includes(origin);
 }
 
 /** The reason for a refusal by a server without a token, with advice for use on this machine or in a deployment. */
@@ -186,24 +188,3 @@ const notText =
 const localOnly =
   "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +
   "pages. RAFT_ACCESS.origins in the Worker's configuration admits other origins.";
-
-/**
- * Whether a page of another origin has caused the request, and `RAFT_ACCESS.origins` does not list that origin. A page can
- * change neither header. Images, scripts and links have `Sec-Fetch-Site` but no `Origin`, and Chromium's WebSockets have
- * `Origin` alone. `Sec-Fetch-Site` comes first, because it stays true behind a proxy that changes the host.
- */
-function isFromOtherOrigin(request: Request, env: Env, origin = request.headers.get("origin")): boolean {
-  const site = request.headers.get("sec-fetch-site");
-  if (site === null ? origin === null || origin === new URL(request.url).origin : ownSites.has(site)) return false;
-  return !isListedOrigin(origin, env);
-}
-
-function isListedOrigin(origin: string | null, env: Env): boolean {
-  return origin !== null && accessSettingsOf(env).origins.includes(origin);
-}
-
-/**
- * The values of `Sec-Fetch-Site` that rule out a page of another origin. `none` means that the user has entered the
- * address.
- */
-const ownSites: ReadonlySet<string> = new Set(["same-origin", "none"]);

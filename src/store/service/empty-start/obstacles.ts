@@ -15,7 +15,7 @@ import { deploymentTarget } from "../store-target.ts";
 import { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { directoryKey } from "../known-groups.ts";
 import { GroupDirectory } from "../system/groups/directory.ts";
-import { readAccessSettings } from "../access/access-settings.ts";
+import { readAccessSettings } from "../../../support/settings/access.ts";
 import { type Env, systemGroup } from "../../../support/settings/env.ts";
 import { listQuery } from "../../model/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../model/query-codec.ts";

@@ -1,9 +1,9 @@
 /** Reads `RAFT_ACCESS`. */
 
-import { isObject } from "../../../support/json/json.ts";
-import type { Env } from "../../../support/settings/env.ts";
-import { flag, listOf, readFields } from "../../../support/settings/fields.ts";
-import { settingError } from "../../../support/settings/setting-error.ts";
+import { isObject } from "../json/json.ts";
+import type { Env } from "./env.ts";
+import { flag, listOf, readFields } from "./fields.ts";
+import { settingError } from "./setting-error.ts";
 
 /** `[vars.RAFT_ACCESS]` in wrangler.toml. */
 export interface AccessSettings {

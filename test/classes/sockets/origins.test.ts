@@ -1,0 +1,36 @@
+/** Tests which pages may open a WebSocket to a class with the user's cookies. */
+
+import { expect, test, vi } from "vitest";
+import { connectTo } from "../../../src/classes/sockets/connect.ts";
+import type { Target } from "../../../src/group/base/target.ts";
+
+const [own, listed] = ["https://app.example", "https://www.app.example"];
+const target = { env: { RAFT_ACCESS: { origins: [listed] } } } as Target;
+const others = ["https://other.example", "https://sub.app.example", "http://app.example", `${own}:8443`, "null"];
+
+/** Invalid options are the next thing that `connectTo` checks. */
+async function isAdmitted(headers: Record<string, string>): Promise<boolean> {
+  const request = new Request(`${own}/chat`, { headers: { upgrade: "websocket", ...headers } });
+  const outcome = await connectTo(target, request, { topics: "a" as never }).catch((error: unknown) => error);
+  if (outcome instanceof Response)
+    expect([outcome.status, await outcome.text()]).toEqual([403, expect.stringContaining("RAFT_ACCESS.origins")]);
+  return outcome instanceof TypeError;
+}
+
+test.each(["cookie", "cf-access-jwt-assertion"])("only the own and listed origins connect with a %s", async (name) => {
+  using _ = vi.spyOn(console, "log").mockReturnValue();
+  const signedIn = { [name]: "session=ada" };
+  for (const site of [{}, { "sec-fetch-site": "same-site" }, { "sec-fetch-site": "cross-site" }]) {
+    for (const origin of others) {
+      expect(await isAdmitted({ ...signedIn, ...site, origin })).toBe(false);
+      expect(await isAdmitted({ ...site, origin })).toBe(true);
+    }
+    expect(await isAdmitted({ ...signedIn, ...site, origin: listed })).toBe(true);
+  }
+  expect(await isAdmitted({ ...signedIn, origin: own })).toBe(true);
+  // A program sends no origin, and a proxy may change the host.
+  expect(await isAdmitted(signedIn)).toBe(true);
+  expect(await isAdmitted({ ...signedIn, origin: "https://front.example", "sec-fetch-site": "same-origin" })).toBe(
+    true,
+  );
+});
