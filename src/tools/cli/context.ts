@@ -11,7 +11,7 @@ import type { Span } from "../../client/index.ts";
 import { fromBytes, type Notation, toBytes, toKey } from "./bytes.ts";
 import { Connection } from "./connection.ts";
 import { CliError, exitCode } from "./exit.ts";
-import { resolveSettings, warnOfExposure } from "./settings.ts";
+import { resolveSettings, checkExposure } from "./settings.ts";
 import { Output } from "./terminal/output.ts";
 import { visibleBytes } from "./terminal/visible.ts";
 
@@ -70,7 +70,7 @@ export function contextOf(command: Command, group?: string): Context {
     ...(url !== undefined && { url }),
     ...(group !== undefined && { group }),
   });
-  if (!/^log(?:in|out)$/.test(command.name())) warnOfExposure(settings);
+  if (!/^log(?:in|out)$/.test(command.name())) checkExposure(settings);
   return {
     connection: new Connection(settings, flags.timeout ?? flags.commandTimeout),
     output: new Output({ json: flags.json === true || flags.writeOut === "json", colour: flags.color }),

@@ -3,7 +3,7 @@
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { warnOfPlainText } from "../../client/base/arguments.ts";
+import { guardCredentials } from "../../client/base/plain-text.ts";
 import { withScheme } from "../../client/transport/connect-options.ts";
 import { isBoundName } from "../../group/base/group-name.ts";
 import { CliError, exitCode } from "./exit.ts";
@@ -120,9 +120,9 @@ export function etcdctlVariableWarnings(
   });
 }
 
-export function warnOfExposure({ url, token, user }: Settings): void {
+export function checkExposure({ url, token, user }: Settings): void {
   const secrets = [token, user, process.env["RAFT_ACCESS_SECRET"]];
-  if (secrets.some((secret) => given(secret) !== undefined)) warnOfPlainText(url, "raftctl");
+  if (secrets.some((secret) => given(secret) !== undefined)) guardCredentials(url, "raftctl");
 }
 
 /** An empty variable counts as missing. */

@@ -1,5 +1,6 @@
 /** The signed-in user: a token, and the clients that send it. */
 
+import { isExposed } from "../../client/base/plain-text.ts";
 import { connect, RaftAdmin, type RaftClient, RaftError, type ReadOptions } from "../../client/index.ts";
 import { allRights, type Rights } from "./rights.ts";
 
@@ -65,6 +66,8 @@ export class Session {
 
 /** The token of this tab, or the one that the user asked to keep. */
 export function readToken(): string {
+  // The client refuses to send it from here, which the form for signing in explains.
+  if (isExposed(storeUrl())) return "";
   return sessionStorage.getItem(storedToken) ?? localStorage.getItem(storedToken) ?? "";
 }
 

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import type { Command } from "commander";
+import { refuseExposure } from "../../../client/base/plain-text.ts";
 import { contextOf, untilInterrupted } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import type { Certificates } from "../grpc/listener.ts";
@@ -37,6 +38,8 @@ export function addGrpcProxyCommand(program: Command): void {
 async function serve(flags: ProxyFlags, command: Command): Promise<void> {
   const { connection, output } = contextOf(command);
   const { url, group, token } = connection.settings;
+  // The proxy forwards the credentials of its clients, even if it has none itself.
+  refuseExposure(url);
   const certificates = readCertificates(flags);
   const interrupted = untilInterrupted();
   // Other commands should not wait for the gRPC library to load.

@@ -11,7 +11,7 @@ import {
   type ServerSettings,
   type Settings,
   settingsPath,
-  warnOfExposure,
+  checkExposure,
   writeSettings,
 } from "../settings.ts";
 import { classesInstead } from "./object-classes.ts";
@@ -31,7 +31,7 @@ export function addLoginCommands(program: Command): void {
       // A login that only replaces the token keeps the stored group, so that later commands do not go to another one.
       const group = flags.group ?? servers[url]?.group;
       const server: ServerSettings = { token, group, user: flags.user, etcd: flags.etcd };
-      warnOfExposure({ ...server, url });
+      checkExposure({ ...server, url });
       // Try the settings before storing them, so that a wrong token fails this command instead of the next.
       const trial = new Connection({ ...server, url }, connection.timeoutMs);
       await trial.run((store) => store.check()).catch((error: unknown) => classesInstead(trial, error));

@@ -1,7 +1,7 @@
 /** Sends requests to Cloudflare's REST API within its rate limits. */
 
 import { backoffMs } from "../../../support/time/backoff.ts";
-import { warnOfPlainText } from "../../../client/base/arguments.ts";
+import { guardCredentials } from "../../../client/base/plain-text.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { networkFailure } from "../network/failure.ts";
 import { parseResponse } from "../raft-json.ts";
@@ -44,7 +44,7 @@ export class CloudflareApi {
   private resumeMs = 0;
 
   constructor(url: string, token: string, warn: (message: string) => void) {
-    warnOfPlainText(url, "raftctl");
+    guardCredentials(url, "raftctl");
     this.url = url;
     this.token = token;
     this.warn = warn;
