@@ -123,12 +123,12 @@ export function groupRequest({ c, cluster, known }: RouteCall): GroupRequest {
   // These routes read before they change anything, and a read can create a group.
   if (!isRead && rest.startsWith("cluster/")) requireRole(caller, "admin", "administer groups");
   refuseDoubleSlash(rest);
+  // Clients send `partitioned=true`, without which a Worker of 0.10.0 creates a partition by use. It has no effect here.
   const parameters = new Parameters(request, parsePartition(group) === null ? known : [...known, "partitioned"]);
   const named = storeTarget(c.env, group, timeoutMsOf(parameters), keepAliveOf(c), caller, writesOf(request));
   if (request.method !== "GET") tieRepetition(request.headers, named);
   const memory = enterRequest(request, named.timeoutMs, lightRoutes.test(rest) ? 0 : stepsBytes);
-  // A client with the wrong number of partitions would create empty ones.
-  const target = { ...named, memory, ...(parameters.firmFlag("partitioned") && { mustExist: true }) };
+  const target = { ...named, memory };
   const store = new StoreClient(cluster, target);
   return { c, cluster, request, headers: request.headers, target, store, rest, parameters };
 }

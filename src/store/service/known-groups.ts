@@ -129,16 +129,21 @@ export async function refuseOtherCount(cluster: Reader, system: Target, group: s
   if (mismatch !== null) throw new ApiError("invalid_group", `${mismatch} Another number needs another name.`);
 }
 
-/** The first partition in the directory has the recorded count. Returns the message if this count differs, or else null. */
+/**
+ * Returns the message if the directory has partitions of this name, but none with this count. Releases up to 0.10.0 could
+ * create several counts.
+ */
 async function countMismatch(cluster: Reader, system: Target, { base, count }: Partition): Promise<string | null> {
-  const prefix = directoryKey("present", base + partitionMark);
-  // The names of a few ordinary groups may have this prefix too.
-  const query = encodeQuery(listQuery({ prefix, limit: 16, keysOnly: true }));
-  const answer = decodeAnswer((await cluster.queryQuorum(system, query)).body);
-  if (answer?.status !== "list") throw notUnderstood();
-  const names = answer.items.map(
-    ({ key }) => base + partitionMark + new TextDecoder().decode(key.subarray(prefix.length)),
-  );
-  const recorded = names.map(parsePartition).find((one) => one?.base === base)?.count ?? count;
-  return recorded === count ? null : `The number of partitions of ${base} is ${recorded}, not ${count}.`;
+  const firstCount = async (start: string): Promise<number | undefined> => {
+    const prefix = directoryKey("present", start);
+    // The names of a few ordinary groups may have this prefix too.
+    const query = encodeQuery(listQuery({ prefix, limit: 16, keysOnly: true }));
+    const answer = decodeAnswer((await cluster.queryQuorum(system, query)).body);
+    if (answer?.status !== "list") throw notUnderstood();
+    const names = answer.items.map(({ key }) => start + new TextDecoder().decode(key.subarray(prefix.length)));
+    return names.map(parsePartition).find((one) => one?.base === base)?.count;
+  };
+  const recorded = (await firstCount(base + partitionMark)) ?? count;
+  if (recorded === count || (await firstCount(`${base}${partitionMark}${count}.`)) === count) return null;
+  return `The number of partitions of ${base} is ${recorded}, not ${count}.`;
 }

@@ -5,6 +5,7 @@
  * `access` for the caller's rights.
  */
 
+import { parsePartition } from "../../client/base/partition-name.ts";
 import { type AccessSettings, readAccessSettings } from "../../support/settings/access.ts";
 import {
   type Env,
@@ -74,7 +75,7 @@ export function callerTarget(
 
 /**
  * Like `callerTarget`, for a group of the key-value store that a client has named. A caller with all rights may name the
- * system group. The deployment's settings decide whether the first call creates a group.
+ * system group. The deployment's settings decide whether the first call creates a group, unless it is a partition.
  */
 export function storeTarget(
   ...[env, group, timeoutMs, keepAlive, access, writes]: Parameters<typeof callerTarget>
@@ -85,7 +86,9 @@ export function storeTarget(
   }
   if (/%2f|\//i.test(group)) throw new ApiError("invalid_group", notOfStore);
   const target = { ...callerTarget(env, group, timeoutMs, keepAlive, access, writes), ...ofStore };
-  return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
+  // A caller with the wrong number of partitions would create empty ones.
+  const isByUse = accessSettingsOf(env).createGroupsByUse && parsePartition(group) === null;
+  return isByUse || group === defaultGroup ? target : { ...target, mustExist: true };
 }
 
 const notOfStore =

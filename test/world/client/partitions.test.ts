@@ -20,7 +20,18 @@ async function expectOtherCountsToFail(project: World, token: string): Promise<v
       await expect(client.get("k", { consistency: "stale" })).rejects.toThrow(message);
       await expect(client.watch({ key: "k" })).rejects.toThrow(message);
     }
-    expect((await project.ask("weur", "PUT", `groups/shop._p${count}.0?partitioned=true`)).text).toContain(message);
+    const group = `groups/shop._p${count}.0`;
+    for (const [method, path, body] of [
+      ["PUT", group],
+      ["PUT", `${group}?partitioned=true`],
+      ["GET", `${group}/kv/k`],
+      ["PUT", `${group}/kv/k`],
+      ["POST", `${group}/locks/a`],
+      ["POST", `${group}/v3/kv/put`, '{"key":"YQ=="}'],
+      ["POST", `groups/shop._p3.0/restore?into=shop._p${count}.0`],
+    ] as const) {
+      expect((await project.ask("weur", method, path, { body: body ?? "" })).text).toContain(message);
+    }
   }
   expect([...project.objects.keys()].filter((name) => /^shop(?!\._p3\.)/.test(name))).toEqual([]);
 }
@@ -28,17 +39,12 @@ async function expectOtherCountsToFail(project: World, token: string): Promise<v
 test.each([{}, byUse])("another number is an error in each partition, and creates nothing (%#)", (settings) =>
   inProject(settings, async (project) => {
     await expect(shop(project, "root", 3).partition("a").get("k")).rejects.toThrow("group put shop --partitions 3");
-    await expectOtherCountsToFail(project, await createPartitions(project, 3));
+    const token = await createPartitions(project, 3);
+    await project.ask("weur", "PUT", "groups/shop._p3.0/kv/k");
+    await project.trigger();
+    await expectOtherCountsToFail(project, token);
   }),
 );
-
-test("for other clients, the name of a partition is an ordinary name", () =>
-  inProject(byUse, async (project) => {
-    await connect({ fetch: isolateFetch(project), token: "root", group: "shop._p3.0" }).put("k", "v");
-    await project.sleep(2000);
-    expect((await project.ask("weur", "GET", "groups")).text).toContain("shop._p3.0");
-    expect((await project.ask("weur", "PUT", "groups/shop._p2.0")).status).toBe(200);
-  }));
 
 test("an isolate reads the directory once, for all partitions and clients", () =>
   inProject(byUse, async (project) => {

@@ -16,6 +16,8 @@ import { GroupDirectory } from "../../service/system/groups/directory.ts";
 import { stageOf } from "../../service/system/groups/reconciliation.ts";
 import type { Found } from "../../service/answers.ts";
 import { type IdempotencyKey, nameOfWrite } from "../../service/idempotency.ts";
+import { refuseOtherCount } from "../../service/known-groups.ts";
+import { systemTarget } from "../../service/store-target.ts";
 import { StoreClient } from "../../service/store.ts";
 import { type Target, within } from "../../../group/base/target.ts";
 import { idempotencyWindowMs } from "../../model/limits.ts";
@@ -95,7 +97,9 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
     return found;
   };
   // The first call to a node creates it, so the state for a new group is found before that.
-  const forNewGroup = mayCreate && (await isNewGroup(cluster, request)) ? await momentIn(opened) : null;
+  const isNew = mayCreate && (await isNewGroup(cluster, request));
+  if (isNew) await refuseOtherCount(cluster, systemTarget(into.env, into.timeoutMs, into.keepAlive), into.group);
+  const forNewGroup = isNew ? await momentIn(opened) : null;
   // A dry run does not call a target that the directory does not know. With `exact` it does, because the directory may
   // have lost the group, and the dry run must not hide that keys would be deleted.
   const skipsTarget = forNewGroup !== null && choices.dryRun && !choices.exact;

@@ -150,9 +150,7 @@ async function putGroup(
   const { nodes, changeSettings } = await readGroup(request);
   // A new group begins on the deployment's default nodes, so the request must not give one of those another region.
   refuseMoves(target.members, nodes);
-  if (parameters.firmFlag("partitioned")) {
-    await refuseOtherCount(cluster, systemTarget(target.env, target.timeoutMs, target.keepAlive), target.group);
-  }
+  await refuseOtherCount(cluster, systemTarget(target.env, target.timeoutMs, target.keepAlive), target.group);
   // The upload of the body may have taken long, so the caller's rights are checked again.
   await authorized(target, async (access) => administered({ access }));
   // Tokens may still name the deleted group, if its deletion was interrupted or was made by 0.2.0.
