@@ -16,6 +16,9 @@ import { entryOf, type JsonObject, valueOf } from "../base/json.ts";
 import { companionOf, idOf } from "../base/key-id.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "../base/types.ts";
 
+/** The default of `HoldOptions.ttlMs`, which is also that of the server. */
+const heldTtlMs = 60_000;
+
 export type QueueKind = "locks" | "elections";
 
 /** The paths and error codes that differ between locks and elections. */
@@ -100,7 +103,9 @@ function leasePath(lease: string): string {
 
 export async function hold(api: Api, kind: QueueKind, name: string, given: HoldOptions & CallOptions): Promise<Held> {
   const known = ["ttlMs", "lease", "waitMs", "value", ...callOptions];
-  const { ttlMs, lease, waitMs = 0, value = "", ...options } = checked(given, known);
+  const { lease, waitMs = 0, value = "", ...rest } = checked(given, known);
+  // The default is sent too, because the server refuses a value with a field `ttl` that the query lacks.
+  const { ttlMs = lease === undefined ? heldTtlMs : undefined, ...options } = rest;
   const giveUp = async (attempt: Promise<string | undefined>): Promise<void> => {
     const text = await attempt;
     if (text !== undefined) await revokeInBackground(api, holderOf(jsonWith<WaiterJson>(text)).lease);

@@ -58,7 +58,6 @@ const waiterSchemas = {
     name: text,
     ...waiter,
     "ttl_ms?": whole,
-    "warning?": textThat("Present when the body names a parameter that belongs in the query."),
   }),
   Renewed: objectOf({ name: text, ...waiter, ttl_ms: whole, "held?": boolean, "leads?": boolean, ahead: whole }),
   GivenUp: objectOf({ name: text, ...waiter, "released?": boolean, "resigned?": boolean, revision: whole }),
@@ -208,7 +207,8 @@ export function locksDescription(): ResourceDescription {
         id: "takeLock",
         summary: "Acquires a lock or waits for it.",
         description:
-          "The optional body is the holder's value, which other clients can read. Near the front of the queue, a " +
+          "The optional body is the holder's value, which other clients can read. A body with a field `ttl`, `lease` or " +
+          "`wait` is refused unless the query sets that too. Near the front of the queue, a " +
           "waiter's lease lasts 1.5 times its `ttl`, so others can wait that long if its Worker fails. A disconnect " +
           "is noticed within two seconds on a stream, and possibly later otherwise. Without `lease`, the caller leaves " +
           "the queue when its wait ends, it disconnects, or its access is revoked. Clients of etcd's API compete for " +

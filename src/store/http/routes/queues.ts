@@ -18,7 +18,7 @@ import { keyJson, valueJson } from "../../model/item-json.ts";
 import { apiNames, namesIn } from "../accepted.ts";
 import { writesOf } from "../auth/caller.ts";
 import { peek, readBody, refuseCompression } from "../body/body.ts";
-import { misplacedParameters } from "../body/ignored-body.ts";
+import { refuseMisplaced } from "../body/ignored-body.ts";
 import { memoryOf } from "../body/request-memory.ts";
 import {
   acceptsEvents,
@@ -140,12 +140,11 @@ function missingWaiter({ missing: [code, message] }: QueueKind): ApiError {
 function waiterBehind(
   kind: QueueKind,
   { waiter, ahead, position }: Omit<Acquired & { held: false }, "held">,
-  facts: { readonly warning?: string } = {},
 ): ApiError {
   const [code, text] = kind.behind;
   const message = ahead === 1 ? text : `${ahead} clients are ahead in the queue.`;
   const kept = waiter === undefined ? {} : { place: waiterJson(waiter) };
-  return new ApiError(code, message, { position, facts: { ahead, ...kept, ...facts }, isConclusive: true });
+  return new ApiError(code, message, { position, facts: { ahead, ...kept }, isConclusive: true });
 }
 
 /**
@@ -169,13 +168,13 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
     signal: AbortSignal.any([c.req.raw.signal, end.signal]),
     background: (work) => keepAliveOf(c)?.(work),
   };
-  const misplaced = misplacedParameters(c.req.raw, value, ["ttl", "wait", "lease"]);
+  refuseMisplaced(c.req.raw, value, [["ttl", "lease"], ["wait"]]);
   const acquiring = async (): Promise<{ readonly body: unknown; readonly position: Acquired["position"] }> => {
     const acquired = await acquire(queue, request);
-    if (!acquired.held) throw waiterBehind(kind, acquired, misplaced);
+    if (!acquired.held) throw waiterBehind(kind, acquired);
     const { waiter, revision, position } = acquired;
     const ttl = typeof request.lease === "object" ? { ttl_ms: request.lease.ttlMs } : {};
-    return { body: { name, ...waiterJson(waiter), ...ttl, revision, ...misplaced }, position };
+    return { body: { name, ...waiterJson(waiter), ...ttl, revision }, position };
   };
   if (!isStream) {
     const { body, position } = await acquiring();

@@ -190,11 +190,15 @@ test.each([
   ["locks/a", '{"ttl":"30m","wait":"10s"}', "ttl and wait"],
   ["locks/a", '{"TTL":"30m"}', "ttl"],
   ["elections/a/campaign?ttl=30m", "ttl=30m&wait=10s", "wait"],
+  ["locks/a?wait=1s", '{"ttl_ms":5000}', "ttl"],
+  ["locks/a", '{"lease":"7"}', "lease"],
   ["locks/a?ttl=30m", '{"ttl":"30m","host":"wait"}', undefined],
-])("%s with the body %s warns of the parameters that only the body has", async (path, value, names) => {
+  ["locks/a?ttl=30m&wait=0s", '{"lease":"of a flat","wait":true}', undefined],
+  ["locks/a", '{"dns":{"ttl":60}}', undefined],
+])("%s with the body %s is refused for the parameters that only the body has", async (path, value, names) => {
   const app = new StoreApp();
-  for (const expected of [201, 409]) {
-    const { status, body } = await app.call("POST", path, value);
-    expect([status, /its (.+) had no effect/.exec(String(body["warning"]))?.[1]]).toEqual([expected, names]);
-  }
+  const { status, body } = await app.call("POST", path, value);
+  const named = /its (.+) would have no effect/.exec(String(body["message"]))?.[1];
+  expect([status, named]).toEqual([names === undefined ? 201 : 400, names]);
+  expect((await app.call("POST", path.replace(/\?.*/, ""))).status).toBe(names === undefined ? 409 : 201);
 });
