@@ -9,7 +9,6 @@
 import { callerOf } from "../../store/http/auth/caller.ts";
 import { enterRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../../store/http/group-request.ts";
 import { cursorRule, pageLimit, Parameters, refuseParameter } from "../../store/http/parameters.ts";
-import { parseMomentMs } from "../../store/http/parse.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { plainResource, streamResource } from "../../store/http/routes/resource.ts";
 import { withArchiveMemory } from "../../store/backup/archive-memory.ts";
@@ -229,12 +228,7 @@ async function dump(call: RouteCall): Promise<Response> {
 
 function backupChoiceOf(parameters: Parameters): { id: string | undefined; timeMs: number | undefined } {
   const id = parameters.text("backup");
-  const timeMs = parameters.parsed(
-    "time",
-    // Milliseconds have 13 digits. Microseconds would select the newest backup.
-    (text) => (/^(?!\d{13}$)\d+$/.test(text.trim()) ? undefined : parseMomentMs(text)),
-    "must be in RFC 3339, such as 2030-01-31T18:00:00Z, or in milliseconds since 1970",
-  );
+  const timeMs = parameters.pastTimeMs();
   if (id !== undefined && timeMs !== undefined) refuseParameter("time", "can't be combined with backup");
   return { id, timeMs };
 }

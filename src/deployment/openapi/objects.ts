@@ -68,7 +68,9 @@ const leftBehind = described(
 const query = { name: textThat("The object's name."), group: textThat("Its group, in place of the name.") };
 const backupChoice = {
   backup: textThat("The id of a backup. Default: the newest that no restore has made."),
-  time: textThat("Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970."),
+  time: textThat(
+    "Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970. It must not be in the future.",
+  ),
 };
 const bucketErrors = ["not_found", "misconfigured", "unavailable", "overloaded"] as const;
 const errors = [...bucketErrors, "invalid_group", "invalid_body", "no_leader", "timeout", "node_unreachable"] as const;

@@ -3,7 +3,8 @@
 import { decodeBase64Url, encodeBase64Url } from "../../support/bytes/base64.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { maxKeyBytes, maxPageItems } from "../model/limits.ts";
-import { decodePercent, parseCount, type Refuse } from "./parse.ts";
+import { decodePercent, parseCount, type Refuse, parseMomentMs } from "./parse.ts";
+import { futureProblem } from "../../support/time/past-time.ts";
 
 export const refuseParameter: Refuse = (name, rule, named = []) => {
   throw new ApiError("invalid_parameter", `${[name, rule, named.join(", ")].join(" ").trim()}.`);
@@ -85,6 +86,19 @@ export class Parameters {
   number(name: string, parse: Parse<number>, min: number, max: number, rule: string): number | undefined {
     const value = this.parsed(name, parse, rule);
     return value === undefined || (value >= min && value <= max) ? value : refuseParameter(name, rule);
+  }
+
+  /** The parameter `time`, which selects an earlier state. Undefined unless given. */
+  pastTimeMs(): number | undefined {
+    const rule = "must be in RFC 3339, such as 2026-01-31T18:00:00Z, or in milliseconds since 1970";
+    // Milliseconds have 13 digits.
+    const timeMs = this.parsed(
+      "time",
+      (text) => (/^(?!\d{13}$)\d+$/.test(text.trim()) ? undefined : parseMomentMs(text)),
+      rule,
+    );
+    const problem = timeMs === undefined ? undefined : futureProblem(timeMs, Date.now());
+    return problem === undefined ? timeMs : refuseParameter("time", problem);
   }
 
   /** A positive integer, or 0 unless given. */

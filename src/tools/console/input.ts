@@ -47,5 +47,5 @@ export function momentIn(text: string): { readonly revision: number } | { readon
   if (/^\d+$/.test(text.trim())) return { revision: Number(text) };
   const time = timeIn(text);
   if (time !== undefined) return { time };
-  throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
+  throw new Error("Enter a revision, or a time such as 2026-01-31 18:00.");
 }

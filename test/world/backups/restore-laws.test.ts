@@ -315,6 +315,12 @@ test("one command restores several objects or all, and a wrong name restores non
       return all;
     };
     expect(await world.raftctl("objects restore ROOM a c --yes")).toMatch(/exit 2$/);
+    const ahead = new Date(Date.now() + 7_200_000).toISOString();
+    for (const which of ["a", "a b:1", "--all"]) {
+      expect(await world.raftctl(`objects restore ROOM ${which} --time ${ahead} --yes`)).toMatch(
+        /future[^]*exit [12]$/,
+      );
+    }
     expect(await world.raftctl(`objects restore ROOM a typo --time ${time} --yes`)).toMatch(/exit 3$/);
     expect(await restored()).toEqual([false, false, false]);
     expect(await world.raftctl(`objects restore ROOM a b:1 --time ${time} --yes`)).toMatch(

@@ -11,7 +11,6 @@ import { memoryOf } from "../../http/body/request-memory.ts";
 import { type GroupRequest, keepAliveOf, rawPath, tieRepetition } from "../../http/group-request.ts";
 import { idempotencyOf } from "../../http/headers.ts";
 import type { Parameters } from "../../http/parameters.ts";
-import { parseMomentMs } from "../../http/parse.ts";
 import { jsonResponse } from "../../http/respond.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import type { GroupRegistrar } from "../../service/system/groups/registrar.ts";
@@ -122,12 +121,9 @@ function choicesOf(parameters: Parameters): RestoreRequest["choices"] {
 }
 
 function wantedMomentOf(parameters: Parameters): WantedMoment {
-  const [revision, text] = [parameters.revision(), parameters.text("time")];
-  if (text === undefined) return revision === 0 ? {} : { revision };
-  if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
-  const timeMs = parseMomentMs(text);
-  // Milliseconds have 13 digits. Microseconds, or a date such as 20300131180000, would select the newest state.
-  if (timeMs !== undefined && !/^(?!\d{13}$)\d+$/.test(text.trim())) return { timeMs };
-  const forms = "in RFC 3339, such as 2030-01-31T18:00:00Z, or in milliseconds since 1970";
-  throw new ApiError("invalid_parameter", `time must be ${forms}.`);
+  const revision = parameters.revision();
+  if (revision > 0 && parameters.has("time"))
+    throw new ApiError("invalid_parameter", "time can't be combined with revision.");
+  const timeMs = parameters.pastTimeMs();
+  return timeMs !== undefined ? { timeMs } : revision === 0 ? {} : { revision };
 }

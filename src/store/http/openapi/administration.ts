@@ -314,7 +314,7 @@ export function backupDescription(): ResourceDescription {
           "state, and the latest backup has another one than that restore, it gets `not_confirmed` with a request for each.",
         query: {
           into: { ...textThat("The group to write to, preferably a new one."), required: true },
-          time: textThat("Restores the state at this time, in RFC 3339."),
+          time: textThat("Restores the state at this time, in RFC 3339. It must not be in the future."),
           revision: described(whole, "Restores the state at this revision."),
           only: textThat("Only keys with this prefix, with their results of `once`, limits and receipts."),
           prefix: textThat("The prefix of the new keys, in place of `only`."),

@@ -26,7 +26,7 @@ export function addDumpCommand(program: Command): void {
     .description("print an object or a state machine as SQL for sqlite3")
     .argument("[file]", "an export, in place of a group")
     .option("--backup <id>", "a backup that `objects show` lists, or `last`", parseName)
-    .option("--time <time>", "the last backup up to this time, such as 2030-01-31T18:00:00Z")
+    .option("--time <time>", "the last backup up to this time, such as 2026-01-31T18:00:00Z")
     .option("--node <id>", nodeHelp, parseName)
     .action(async (file: string | undefined, flags: DumpFlags) => {
       const { connection, output } = contextOf(dump);

@@ -9,6 +9,7 @@ import type { Command } from "commander";
 import type { ObjectBackup, ObjectChoice, ObjectRestoreResult, ObjectState } from "../../../client/index.ts";
 import { timeIn } from "../../shared/typed-time.ts";
 import { type Context, contextOf, parseCount, untilInterrupted } from "../context.ts";
+import { futureProblem } from "../../../support/time/past-time.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../../../support/format.ts";
@@ -82,7 +83,7 @@ export function addObjectsCommand(program: Command): void {
         : restore(targetOf(className, names[0], command), flags),
     )
     .option("--backup <id>", "a backup that show lists")
-    .option("--time <time>", "the last backup up to this time, such as 2030-01-31T18:00:00Z")
+    .option("--time <time>", "the last backup up to this time, such as 2026-01-31T18:00:00Z")
     .option("--all", "every object of the class")
     .option("--prefix <text>", "with --all: only names with this prefix")
     .addOption(effectsOption())
@@ -104,7 +105,7 @@ function targetOf(className: string, name: string | undefined, command: Command)
 
 export function parseTime(text: string): string {
   const time = timeIn(text);
-  if (time === undefined) throw new CliError("--time takes a time such as 2030-01-31T18:00:00Z.", exitCode.usage);
+  if (time === undefined) throw new CliError("--time takes a time such as 2026-01-31T18:00:00Z.", exitCode.usage);
   return time;
 }
 
@@ -271,6 +272,10 @@ async function restoreSeveral(
  */
 function chooseBackup(state: ObjectState, id?: string, time?: string): ObjectBackup | undefined {
   const untilMs = time === undefined ? Infinity : Date.parse(time);
+  // The server gets only the id, so it can't check the time. A backup shows if its clock is ahead, as in a test.
+  const nowMs = Math.max(Date.now(), ...state.backups.map((one) => Date.parse(one.time)));
+  const problem = time === undefined ? undefined : futureProblem(untilMs, nowMs);
+  if (problem !== undefined) throw new CliError(`--time ${problem}.`, exitCode.usage);
   const candidates = state.backups.filter((one) =>
     id === undefined ? one.reason !== "before_restore" && Date.parse(one.time) <= untilMs : one.id === id,
   );

@@ -74,7 +74,7 @@ export function addRestoreCommand(program: Command): void {
       "group to restore into, created if it is missing; for a file the default is --group",
       parseName,
     )
-    .option("--time <time>", "restore the state at this time from the bucket, such as 2030-01-31T18:00:00Z")
+    .option("--time <time>", "restore the state at this time from the bucket, such as 2026-01-31T18:00:00Z")
     .option("--revision <number>", "restore the state at this revision from the bucket", parseCount)
     .option("--former", "use a backup of a deleted group that had this name")
     .option("--only <prefix>", "restore only keys with this prefix from the bucket")

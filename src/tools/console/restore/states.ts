@@ -24,7 +24,7 @@ export function lastStateOf({ until_revision: revision, until: time }: Backup): 
   return { revision, time };
 }
 
-/** Local time as the field takes it, such as `2030-01-31 18:00:00`. */
+/** Local time as the field takes it, such as `2026-01-31 18:00:00`. */
 export function typedTime(time: string): string {
   const date = new Date(time);
   const local = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);

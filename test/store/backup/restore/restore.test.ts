@@ -696,3 +696,12 @@ test("a key that a restore leaves with a shorter lifetime is not verified", asyn
   expect(await client.post("/v1/restore?into=default&if_absent=true")).toMatchObject({ verified: false, differing: 1 });
   expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: true });
 });
+
+test.each([90_000, 7_200_000])("a time that is %i ms ahead is refused", async (aheadMs) => {
+  const { client } = await backedUp();
+  for (const time of [Date.now() + aheadMs, new Date(Date.now() + aheadMs).toISOString()]) {
+    expect(await client.post(`/v1/restore?into=default&exact=true&time=${time}`)).toMatchObject({
+      error: { code: "invalid_parameter", message: expect.stringContaining("in the future") as string },
+    });
+  }
+});
