@@ -62,6 +62,8 @@ test.each([
   ],
   ["HTTP_PROXY=$RAFT_URL raftctl login http://store.test --token t", /^0: raftctl: .* not encrypted/],
   ["ETCDCTL_ENDPOINTS=$RAFT_URL/etcd raftctl --etcd get a", /^0: .*ETCDCTL_ENDPOINTS is ignored, so this goes to http/],
+  ["echo new | raftctl put a -; raftctl get a", /^0: raftctl: A dash .*\n.*omit the value.*\none$/],
+  ["raftctl put dash -- - >/dev/null; raftctl get dash", /^0: -$/],
   ["raftctl --url $RAFT_URL/v1/groups/shop get a", /^2: .*\nTry --url \S+\d --group shop/],
   ["raftctl --url $RAFT_URL/v1/kv get a", /^2: raftctl: The API is not at/],
   ["raftctl --url $RAFT_URL/console get a", /^2: raftctl: The API is not at/],

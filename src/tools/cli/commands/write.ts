@@ -82,13 +82,11 @@ export function addWriteCommands(program: Command): void {
     .action(async (key: string, given: string | undefined, flags: PutFlags) => {
       const context = contextOf(put);
       const { connection, output, notation } = context;
-      const value = await valueOf(given, flags.file, (text) => toBytes(text, notation));
       if (given === "-" && !process.argv.includes("--")) {
-        output.note(
-          "The value is a dash. To store standard input, omit the value. To store a dash, write -- before it.",
-          "yellow",
-        );
+        const advice = "To store standard input, omit the value. To store a dash, write -- before it.";
+        throw new CliError("A dash as the value is ambiguous.", exitCode.usage, advice);
       }
+      const value = await valueOf(given, flags.file, (text) => toBytes(text, notation));
       await connection.run(async (store) => {
         const written = await store.put(toKey(key, notation), value, putOptionsOf(flags));
         const { revision, version, lease, previous } = written;
