@@ -88,7 +88,9 @@ export function tablesDescription(): ResourceDescription {
           table: textThat("The name of the table.", { required: true }),
           column: textThat("The column of the filter."),
           operator: described(oneOf(...operators), "Default: `=`. `~` means contains. Texts compare by their bytes."),
-          value: textThat("A number, `NULL`, `x'00ff'`, `'42'` for a text, or any other text as it is."),
+          value: textThat(
+            "A number, `null`, `true`, `false`, `x'00ff'`, `'42'` for a text, or any other text as it is.",
+          ),
           after: textThat("`next` of the previous page."),
           limit: described(whole, "From 1 to 1,000. Default: 100."),
           value_bytes: described(whole, "Longer values are cut. From 1 to 65,536. Default: 1,024."),

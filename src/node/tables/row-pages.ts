@@ -65,7 +65,10 @@ function sizeOf(columns: readonly ShownColumn[], maxBytes?: number): string {
 /** Texts compare by their bytes, so that the result does not depend on which index exists. */
 function planFor(table: ShownTable, { column: title, operator, value: text }: RowFilter): Plan {
   const column = findColumn(table, title);
-  const value = parseValue(text, /CHAR|CLOB|TEXT/i.test(column.type) && column.affinity === "other");
+  const isText = /CHAR|CLOB|TEXT/i.test(column.type) && column.affinity === "other";
+  // In SQL, `true` and `false` are 1 and 0. A search for a part takes them as words.
+  const truth = operator === "~" ? -1 : ["false", "true"].indexOf(text.toLowerCase());
+  const value = parseValue(truth < 0 ? text : String(truth), isText);
   const [byKey] = table.accesses;
   if (operator === "~") {
     const bytes = value instanceof Uint8Array ? value : encodeText(typeof value === "string" ? value : text);
@@ -87,7 +90,7 @@ function planFor(table: ShownTable, { column: title, operator, value: text }: Ro
 
 /** @param isText whether the column has only texts, so that `007` is not a number */
 function parseValue(text: string, isText: boolean): Exact {
-  if (text === "NULL") return null;
+  if (/^null$/i.test(text)) return null;
   if (/^'(?:[^']|'')*'$/.test(text)) return text.slice(1, -1).replaceAll("''", "'");
   if (/^x'(?:[\da-f]{2})*'$/i.test(text)) return Uint8Array.fromHex(text.slice(2, -1));
   if (isText || !/^-?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/i.test(text)) return text;

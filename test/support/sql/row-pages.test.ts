@@ -91,6 +91,25 @@ test.each(seeds({ share: 20, all: 2000 }))(
 const counting = (count: number): string =>
   `WITH RECURSIVE k (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < ${count})`;
 
+test.each(["", "INTEGER", "BOOLEAN", "REAL", "TEXT"])(
+  "null, true and false select as in SQL, in a column of %j",
+  (type) => {
+    const values = "(1, NULL), (2, true), (3, false), (4, 'null'), (5, 'true'), (6, 2)";
+    const sql = databaseOf([`CREATE TABLE t (id INTEGER PRIMARY KEY, v ${type})`, `INSERT INTO t VALUES ${values}`]);
+    const idsOf = (operator: RowFilter["operator"], value: string) =>
+      pagesOf(sql, "t", { column: "v", operator, value }).flatMap(({ rows }) => rows.map(([id]) => id));
+    for (const operator of ["=", "!=", "<", ">="] as const) {
+      for (const value of ["null", "Null", "NULL", "true", "TRUE", "false", "False", "'null'", "'true'"]) {
+        const sign = { "=": "IS", "!=": "IS NOT" }[operator as string] ?? operator;
+        // `IS true` would hold for each number but 0.
+        const expected = sql.exec(`SELECT id FROM t WHERE v ${sign} +${value}`).toArray();
+        expect(idsOf(operator, value), operator + value).toEqual(expected.map(({ id }) => id));
+      }
+    }
+    expect([idsOf("~", "true"), idsOf("~", "null")]).toEqual([[5], [4]]);
+  },
+);
+
 test("a filter without an index examines 5,000 rows a page, and one with an index only its matches", () => {
   const sql = databaseOf([
     "CREATE TABLE t (id INTEGER PRIMARY KEY, plain TEXT, indexed TEXT UNIQUE)",

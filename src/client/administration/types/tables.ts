@@ -37,7 +37,7 @@ export interface RowOptions extends TableOptions {
   readonly column?: string | undefined;
   /** Default `=`. `~` means contains. Texts compare by their bytes. */
   readonly operator?: "=" | "!=" | "<" | "<=" | ">" | ">=" | "~" | undefined;
-  /** A number, or a text in which `NULL`, `42`, `x'00ff'` and `'42'` mean what they do in SQL. */
+  /** A number, or a text in which `null`, `true`, `false`, `42`, `x'00ff'` and `'42'` mean what they do in SQL. */
   readonly value?: string | number | undefined;
   /** `next` of the previous page. */
   readonly after?: string | undefined;
