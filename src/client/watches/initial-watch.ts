@@ -16,6 +16,7 @@ import { crc32 } from "../base/partitions.ts";
 import { getMany, list, readKeys } from "../keys/reading.ts";
 import { resume } from "../transport/resume.ts";
 import type { Change, ClientEntry, ListResult, WatchOptions } from "../base/types.ts";
+import { idStartOf, splitWatchId } from "../base/watch-id.ts";
 import { messagesOf, RaftWatch, watchOptions } from "./watch.ts";
 
 /** The options of a watch that begins with the current entries. It has those of {@link WatchOptions}, except `from`. */
@@ -52,10 +53,10 @@ const checkedKeys = 100;
 const maxMissedChanges = 10_000;
 
 /**
- * The form of an id: the `scope`, the `storages`, the position in the history and, while the current entries are being listed, the last
- * key so far.
+ * The form of an id: the `scope`, the storages and the position of a plain watch's id and, while the current entries are
+ * being listed, the last key so far.
  */
-const idPattern = /^(\w+)(?:-([\da-f]+))?:([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
+const idPattern = /^(\w+)(?:-((?:[\da-f]{12})+))?:([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
 
 export function isInitial(options: unknown): options is InitialWatchOptions {
   return Boolean((Object(options) as Partial<InitialWatchOptions>).initial);
@@ -77,8 +78,6 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
    * watch of other keys, the checksums differ, and it starts over.
    */
   private readonly scope: string;
-  /** The `storages` of the store to which `after` belongs. */
-  private storages = "";
   /** The position of the reader, as the id of a plain watch. Undefined if it must start over. */
   private after: string | undefined;
   /**
@@ -97,10 +96,11 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
     if (from !== undefined) throw invalid("Use `initial` or `from`, not both.");
     const span = [key, prefix, start, end].map((bound = "") => idOf(bound));
     this.scope = crc32(utf8([api.server.group, events, ...span].join())).toString(36);
-    const [, scope, storages = "", position, lastKey] = idPattern.exec(after) ?? [];
+    const [, scope, storages, position, lastKey] = idPattern.exec(after) ?? [];
     const isOurs = scope === this.scope && Number(position) < Number.MAX_SAFE_INTEGER;
-    if (isOurs && (lastKey === undefined || isInSpan(lastKey, span))) [this.after, this.lastKey] = [position, lastKey];
-    this.storages = storages;
+    if (isOurs && (lastKey === undefined || isInSpan(lastKey, span))) {
+      [this.after, this.lastKey] = [idStartOf(storages) + position, lastKey];
+    }
     // The plain watch must time out first, because its error names the cause.
     this.messages = resume(() => this.open(), this.end, timeoutOf(options, api.server.timeoutMs) + 100);
   }
@@ -141,17 +141,13 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
    */
   private async *open(): Feed {
     const { after } = this;
-    const watch = new RaftWatch(
-      this.api.server,
-      { ...this.options, ...(after !== undefined && { after }) },
-      { storages: after === undefined ? "" : this.storages },
-    );
+    const watch = new RaftWatch(this.api.server, { ...this.options, ...(after !== undefined && { after }) });
     try {
       // The plain watch refuses an id of another store. So if its node is behind the reader, that node only lags.
-      this.revision = Math.max((await watch.start()).revision, Math.floor(Number(after ?? 0)));
+      this.revision = Math.max((await watch.start()).revision, Math.floor(Number(splitWatchId(after ?? "0").position)));
       yield { type: "created" };
       if (after === undefined) {
-        [this.after, this.lastKey] = [String(this.revision), ""];
+        [this.after, this.lastKey] = [watch.idAt(String(this.revision)), ""];
         yield { type: "reset" };
       }
       if (this.lastKey !== undefined) yield* this.entries(watch, this.lastKey);
@@ -162,17 +158,16 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
       if (!hasCode(error, "compacted")) throw error;
     } finally {
       watch.close();
-      this.storages = watch.storages;
     }
     this.after = undefined;
   }
 
-  private idAt({ storages }: RaftWatch, position: string): string {
-    return `${this.scope}${storages && `-${storages}`}:${position}`;
+  private scoped(plainId: string): string {
+    return `${this.scope}${plainId.includes(":") ? "-" : ":"}${plainId}`;
   }
 
   private async *entries(watch: RaftWatch, known: KeyId): Feed {
-    const id = this.idAt(watch, this.after ?? "");
+    const id = this.scoped(watch.idAt(splitWatchId(this.after ?? "").position));
     for await (const entries of this.pages(known)) {
       const changes: Change<ClientEntry>[] = [];
       for (const entry of entries) {
@@ -202,7 +197,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
 
   private async *changes(watch: RaftWatch): Feed {
     let missedCount = 0;
-    const scoped = <One extends { readonly id: string }>(one: One): One => ({ ...one, id: this.idAt(watch, one.id) });
+    const scoped = <One extends { readonly id: string }>(one: One): One => ({ ...one, id: this.scoped(one.id) });
     for await (const message of watch) {
       if (message.type === "progress") yield scoped(message);
       if (message.type !== "changes") continue;

@@ -3,6 +3,7 @@
 import { spanFields } from "../http/accepted.ts";
 import { RpcTarget } from "cloudflare:workers";
 import type { Fields } from "../http/body/json-fields.ts";
+import { idStartOf, splitWatchId } from "../../client/base/watch-id.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { StoreClient } from "../service/store.ts";
 import { openWatch, type StoreWatch } from "../service/watch/store-watch.ts";
@@ -46,7 +47,7 @@ export class RaftWatch extends RpcTarget {
         this.memory.release();
         const message = await this.watch.next();
         if (message?.type === "events" && !(await this.memory.reserve(message.events, this.end.signal))) return null;
-        return message === undefined ? null : messageOf(message, this.watch.id);
+        return message === undefined ? null : messageOf(message, this.watch);
       });
     const taken = this.last.then(take);
     // `last` must not resolve with the message, which would then stay in memory until the next call.
@@ -72,7 +73,9 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
   checkBounds(options);
   const end = new AbortController();
   const only = fields.choice("events", ["put", "delete"]);
-  const from = startIn(fields);
+  const after = fields.text("after");
+  const id = after === undefined ? undefined : splitWatchId(after);
+  const from = startIn(fields, id?.position);
   const read = readOptionsIn(fields);
   const isSeen = from !== undefined && fields.has("after") && read.consistency !== "stale";
   const { key, rangeEnd } = readSpan(fields);
@@ -83,6 +86,7 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
     ...read,
     ...(from !== undefined && { from }),
     ...(isSeen && { seenRevision: seenBefore(from) }),
+    seenStorages: id?.storages ?? "",
     withPrevious: fields.flag("previous"),
     noPut: only === "delete",
     noDelete: only === "put",
@@ -93,21 +97,22 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
   return new RaftWatch(watch, end);
 }
 
-function startIn(fields: Fields): WatchPoint | undefined {
-  const [from, after] = [fields.number("from"), fields.text("after")];
+function startIn(fields: Fields, after: string | undefined): WatchPoint | undefined {
+  const from = fields.number("from");
   if (after === undefined) return from === 0 ? undefined : { revision: from, events: 0 };
   return parsePoint(after) ?? fields.refuse("after", "must be the id of an earlier change");
 }
 
-function messageOf(message: SeenMessage, id: string): WatchMessage {
+function messageOf(message: SeenMessage, { id, storages }: StoreWatch): WatchMessage {
+  const start = idStartOf(storages);
   switch (message.type) {
     case "created":
       throw new ApiError("internal", "The watch started twice.");
     case "progress":
-      return { type: "progress", revision: message.revision, id };
+      return { type: "progress", revision: message.revision, id: start + id };
     case "events": {
       const changes = message.events.map(({ type, item, previous, id: behind }) => {
-        return { type, entry: entryOf(item), previous: optionalEntry(previous), id: behind };
+        return { type, entry: entryOf(item), previous: optionalEntry(previous), id: start + behind };
       });
       return { type: "changes", changes };
     }

@@ -2,9 +2,11 @@
  * `GET /watch`: changes as they happen, as server-sent events or over a WebSocket.
  *
  * Each event has an id: `7` marks the end of revision 7, and `7.2` a point within it. A client that reconnects sends
- * the last id as `Last-Event-ID`, and the watch resumes after it.
+ * the last id as `Last-Event-ID`, and the watch resumes after it. That id may also name its store, as those of the
+ * client do. Events don't have such ids, because clients of 0.10.0 parse them.
  */
 
+import { splitWatchId } from "../../../client/base/watch-id.ts";
 import { readParameters } from "../accepted.ts";
 import { parseDurationMs } from "../../../support/time/duration.ts";
 import {
@@ -64,7 +66,8 @@ const parseProgressMs = (text: string): number | undefined => parseDurationMs(te
 
 function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions {
   const first = parameters.revision("from", "must be a revision, a positive integer");
-  const from = startOf(first, lastEventIdOf(headers, parameters));
+  const { storages, position } = splitWatchId(lastEventIdOf(headers, parameters) ?? "");
+  const from = startOf(first, position);
   const read = readOptionsOf(parameters, bookmarkOf(headers));
   // Whether `Last-Event-ID` proves that the group has reached the revision in that id. A watch with a future `from`
   // begins with an id that is in the future too, so only an id beyond `from` counts. With `consistency=stale`, the node
@@ -75,6 +78,7 @@ function watchOptionsOf(parameters: Parameters, headers: Headers): WatchOptions 
     ...spanOf(parameters),
     ...(from !== undefined && { from }),
     ...(isSeen && { seenRevision: seenBefore(from) }),
+    seenStorages: storages,
     ...read,
     withPrevious: parameters.flag("prev"),
     noPut: only === "delete",
@@ -99,7 +103,7 @@ function spanOf(parameters: Parameters): KeySpan {
 }
 
 /** `Last-Event-ID` takes precedence over `from`: after a reconnect, it is the newer position. */
-function startOf(from: number, lastEventId = ""): WatchPoint | undefined {
+function startOf(from: number, lastEventId: string): WatchPoint | undefined {
   if (lastEventId === "") return from === 0 ? undefined : { revision: from, events: 0 };
   const point = parsePoint(lastEventId);
   if (point !== undefined) return point;

@@ -6,6 +6,7 @@
  * repeated.
  */
 
+import { areReplaced } from "../../../client/base/watch-id.ts";
 import { equalBytes } from "../../../support/bytes/compare.ts";
 import type { KeySpan } from "../../model/model.ts";
 import type { WatchMessage, WatchRequest } from "../../model/watch-model.ts";
@@ -36,6 +37,8 @@ export interface WatchOptions extends KeySpan, ReadOptions {
    * from a different store, and the watch fails as `compacted`.
    */
   readonly seenRevision?: number;
+  /** The storages in the id from which the reader resumes. If the store has others, that id is from another store. */
+  readonly seenStorages?: string;
   readonly withPrevious?: boolean;
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
@@ -98,7 +101,8 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
     await watch.close();
     throw error;
   });
-  if (first?.type === "created" && first.revision >= (options.seenRevision ?? 0)) return watch;
+  const isSameStore = !areReplaced(options.seenStorages, watch.storages);
+  if (first?.type === "created" && isSameStore && first.revision >= (options.seenRevision ?? 0)) return watch;
   const { position } = stream;
   const reportsCompaction = options.reportsCompaction === true;
   if (reportsCompaction && first?.type === "canceled" && first.reason === "compacted") return watch.endWith(first);
