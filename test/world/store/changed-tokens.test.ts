@@ -92,6 +92,13 @@ test("a change calls only the groups in which the token has lost a right", () =>
     expect(await calledBy(() => admin.revokeToken(id))).toBe("b");
   }));
 
+test("an admin that revokes its own token ends its connections", () =>
+  inWorld(settings, async (world) => {
+    const rights = { name: "ann", role: "admin", groups: ["*"] } as const;
+    const { id, token } = await new RaftAdmin(clientOf(world, "root")).createToken(rights);
+    expect(await new RaftAdmin(clientOf(world, token)).revokeToken(id)).toMatchObject({ unreached: [] });
+  }));
+
 test("a token without groups gets the group of the call", () =>
   inWorld(settings, async (world) => {
     const fetch = fetchOfIsolate(world, "eu");

@@ -15,6 +15,7 @@ import { ApiError, ignoring } from "../../../../group/base/errors.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
 import { tellNodes } from "../../../../group/administration/node-status.ts";
 import type { Target } from "../../../../group/base/target.ts";
+import { systemTarget } from "../../store-target.ts";
 import { endOfSecret, type TokenRecord, TokenStore } from "./token-store.ts";
 
 /** How long to wait for a connection that was authorized just before the change, and is still on its way to a node. */
@@ -35,7 +36,11 @@ const recentMs = 2 * maxWatchMs;
 export async function disconnectToken(cluster: ClusterClient, system: Target, id: string): Promise<readonly string[]> {
   let groups: readonly string[] = ["*"];
   try {
-    const records = await new TokenStore(cluster, system).recordsSince(id, Date.now() - recentMs);
+    // The caller may just have revoked its own token, so this read is not authorized again.
+    const records = await new TokenStore(
+      cluster,
+      systemTarget(system.env, system.timeoutMs, system.keepAlive),
+    ).recordsSince(id, Date.now() - recentMs);
     if (records !== null) groups = outdatedGroups(records);
     return groups.length === 0 ? [] : await disconnectInGroups(cluster, system, id, groups);
   } catch (error) {
