@@ -84,13 +84,16 @@ class Revocation {
     const headers = { authorization: `Bearer ${created["token"]}` };
     const asked: { readonly atMs: number; readonly reply: Reply | null }[] = [];
     let revokedAtMs = Number.POSITIVE_INFINITY;
+    // Chance seldom cuts a user's isolate off for long enough, while that of the admin reaches the tokens.
+    const missesRevocation = this.random.chance(0.5);
     for (let round = 0; round < rounds; round += 1) {
+      if (missesRevocation && round === revokedAfter) this.cutOffUser();
       if (round >= revokedAfter && revokedAtMs === Number.POSITIVE_INFINITY) {
         const reply = await this.ask(this.admin, revoke(created));
         // An earlier attempt may have revoked it: then there is no such token, or no such user.
         if (reply !== null && [200, 404, 412].includes(reply.status)) revokedAtMs = reply.atMs;
       }
-      this.disturb();
+      if (!missesRevocation || round < revokedAfter || round >= 2 * revokedAfter) this.disturb();
       for (const user of this.users) {
         const atMs = this.system.timeline.nowMs;
         asked.push({ atMs, reply: await this.ask(user, use, headers) });
@@ -107,6 +110,12 @@ class Revocation {
     const asked = client.ask({ kind: "other" }, method, `${path}?timeout=3s`, sent);
     await this.system.until(begin(asked), patienceMs);
     return await asked;
+  }
+
+  private cutOffUser(): void {
+    this.system.heal();
+    const user = this.users.find(({ isolate }) => isolate !== this.admin.isolate);
+    if (user) for (const node of nodes) this.system.network.cut(user.isolate.name, `${systemGroup}/${node}`, true);
   }
 
   /** Isolates a Worker from the tokens, ends a node that has them, or ends all faults. */

@@ -34,7 +34,9 @@ class Deployment {
   }
 
   async token(rights: object): Promise<string> {
-    return String((await this.call("POST /v1/tokens", { name: "ann", role: "writer", ...rights })).body["token"]);
+    return String(
+      (await this.call("POST /v1/tokens", { name: "ann", role: "writer", groups: ["*"], ...rights })).body["token"],
+    );
   }
 
   /** Writes to the system group, as an earlier release may have. */
@@ -196,7 +198,7 @@ test("the tokens and users that an admin has made can be found", async () => {
 test("rights that are seldom meant get a warning, and prefixes can be removed", async () => {
   const deployment = new Deployment();
   const make = async (rights: object): Promise<Reply["body"]> =>
-    (await deployment.call("POST /v1/tokens", { name: "a", role: "writer", ...rights })).body;
+    (await deployment.call("POST /v1/tokens", { name: "a", role: "writer", groups: ["*"], ...rights })).body;
   expect((await make({ quotas: { keys: 1 } }))["warning"]).toMatch(/per group/);
   expect(await make({ quotas: { keys: 1 }, groups: ["default"] })).not.toHaveProperty("warning");
   const { id, warning } = await make({ prefixes: ["shop/*/public/"] });
@@ -231,7 +233,8 @@ describe.each<[string, string, string, object | undefined, number]>([
     ["POST /v3/auth/role/add", { name: "late" }],
   ])("can't %s", async (line, json) => {
     const deployment = new Deployment();
-    const { id, token } = (await deployment.call("POST /v1/tokens", { name: "ann", role: "admin" })).body;
+    const { id, token } = (await deployment.call("POST /v1/tokens", { name: "ann", role: "admin", groups: ["*"] }))
+      .body;
     const keys = async (): Promise<unknown> =>
       (await deployment.call(`GET /v1/groups/${systemGroup}/kv`)).body["items"];
     // The first use of a group adds it to the list.

@@ -95,6 +95,7 @@ test("a partition that fails decides the exit code, and does not stop the others
   await raftctl("--group orders backup");
   failing = "orders._p2.0";
   expect(await raftctl("--group orders restore --into copy", 6)).toContain("1 of 2 partitions");
+  await raftctl("group put copy --partitions 2");
   expect(await pairsOf("copy")).toEqual([[], ["a/order=milk"]]);
 });
 
@@ -404,7 +405,9 @@ test("the file of a prefix comes with a warning if its token can't list its own 
 });
 
 test("during maintenance, a stored admin token reaches no route, and API_TOKEN reaches all", async () => {
-  const { token } = JSON.parse(await raftctl("token create portal --role admin --json")) as { token: string };
+  const { token } = JSON.parse(await raftctl("token create portal --role admin --groups * --json")) as {
+    token: string;
+  };
   server = new BackupClient(server.nodes, { RAFT_BACKUPS: bucket, RAFT_MAINTENANCE: true, API_TOKEN: "first" });
   const lines = ["GET /v1/kv", "GET /v1/token", "GET /v1/tokens", "GET /v1/groups?name=orders", "GET /v1/objects"];
   const statuses = async (secret: string): Promise<number[]> => {
@@ -469,7 +472,7 @@ describe("a tenant's results of once, limits and receipts", () => {
       Array.from({ length: 300 }, (_, at) => ({ put: { key: `_raft/acme%2F0${at}/result`, value: "{}" } })),
     );
     const { token } = JSON.parse(
-      await raftctl("token create app --role writer --prefix acme/ --prefix new/ --json"),
+      await raftctl("token create app --role writer --groups * --prefix acme/ --prefix new/ --json"),
     ) as {
       token: string;
     };

@@ -33,7 +33,7 @@ function lostDeployment(): Promise<{ readonly bucket: FakeBucket; readonly token
   const bucket = new FakeBucket();
   return inProject({ vars: { ...byUse, RAFT_BACKUPS: bucket.binding } }, async (old) => {
     for (const group of groups) await put(old, group, "real");
-    const created = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer"}' });
+    const created = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer","groups":["*"]}' });
     await old.sleep(5000);
     expect(await old.trigger()).toBeNull();
     return { bucket, token: (created.json as { token: string }).token, nowMs: old.nowMs };

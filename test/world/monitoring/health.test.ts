@@ -200,7 +200,7 @@ test("a deleted group leaves the survey, which also works without the monitor or
 test("only a token for all keys of all groups sees the deployment, and one with prefixes sees no cost", () =>
   monitored({}, async ({ user }) => {
     const ask = async (path: string, rights: object) => {
-      const body = JSON.stringify({ name: "t", role: "reader", ...rights });
+      const body = JSON.stringify({ name: "t", role: "reader", groups: ["*"], ...rights });
       const headers = { authorization: `Bearer ${tokenIn(await user.ask("POST", "tokens", { body }))}` };
       return await user.ask("GET", path, { headers });
     };

@@ -154,7 +154,7 @@ test("a restore that wrote nothing does not make a later one take the old backup
     await site.raftctl("--group shop backup");
     await raft.deleteMany({ start: "a", end: "ba" });
     const [, token] = /"token":\s*"([^"]+)"/.exec(
-      await site.raftctl("token create small --role admin --max-keys 1 --json"),
+      await site.raftctl("token create small --role admin --groups * --max-keys 1 --json"),
     )!;
     const headers = { authorization: `Bearer ${token}` };
     const refused = await site.fetch("http://localhost/v1/groups/shop/restore?into=shop", { method: "POST", headers });

@@ -272,7 +272,7 @@ const operations: Readonly<Record<string, (crowd: Crowd) => Promise<void>>> = {
     await backUp();
     await customer.raft.delete(key);
     await story.operate(async (site) => {
-      const token = tokenIn(await site.raftctl("token create small --role admin --max-keys 1 --json"));
+      const token = tokenIn(await site.raftctl("token create small --role admin --groups * --max-keys 1 --json"));
       assert.match((await crowd.ask(group, query, token)).text, /quota_exceeded/);
     });
     await crowd.passDays(2 + story.random.below(3));

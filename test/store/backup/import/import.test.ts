@@ -278,7 +278,7 @@ test("another dump with the same idempotency key is refused before any of its ke
 test("a lease that a refused import has left does not shorten the keys of the next one", async () => {
   const client = new BackupClient();
   const dumpWith = (ttlMs: number): string => JSON.stringify({ key: "a", value: "1", lease: "7", ttl_ms: ttlMs });
-  const quota = { name: "small", role: "writer", quotas: { keys: 1 } };
+  const quota = { name: "small", role: "writer", groups: ["*"], quotas: { keys: 1 } };
   const { token } = await (await client.send("POST", "/v1/tokens", { body: JSON.stringify(quota) })).json<Json>();
   const headers = { "idempotency-key": "restore-1", authorization: `Bearer ${String(token)}` };
   expect((await client.import(`${dumpWith(8000)}\n{"key":"b","value":"2"}`, "", headers)).status).toBe(429);
@@ -291,7 +291,7 @@ describe("an import that a quota refuses", () => {
   const lineOf = (key: string, lease: string): string => JSON.stringify({ key, value: "1", lease, ttl_ms: 60_000 });
 
   async function withQuota(client: BackupClient, keys: number): Promise<Record<string, string>> {
-    const body = JSON.stringify({ name: "small", role: "writer", prefixes: ["k"], quotas: { keys } });
+    const body = JSON.stringify({ name: "small", role: "writer", groups: ["*"], prefixes: ["k"], quotas: { keys } });
     const { token } = await (await client.send("POST", "/v1/tokens", { body })).json<Json>();
     return { "idempotency-key": "restore-1", authorization: `Bearer ${String(token)}` };
   }

@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 
 async function token(role: string, prefixes: readonly string[]): Promise<Record<string, string>> {
-  const body = JSON.stringify({ name: role, role, prefixes });
+  const body = JSON.stringify({ name: role, role, groups: ["*"], prefixes });
   const response = await client.send("POST", "/v1/tokens", { headers: admin, body });
   return { authorization: `Bearer ${(await response.json<{ token: string }>()).token}` };
 }

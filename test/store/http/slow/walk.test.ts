@@ -253,7 +253,7 @@ class Walk {
   }
 
   async tokenOf(rights: object): Promise<string> {
-    const body = JSON.stringify({ name: "ann", ...rights });
+    const body = JSON.stringify({ name: "ann", groups: ["*"], ...rights });
     const response = await this.client.send("POST", "/v1/tokens", {
       body,
       headers: { authorization: "Bearer first-admin" },
