@@ -1,4 +1,4 @@
-/** Tests that no token is sent unencrypted to a public host. Each `fetch` is a mock. */
+/** Tests that no token is sent unencrypted to a public host, with a mock as `fetch`. */
 
 import { BlockList } from "node:net";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -25,6 +25,7 @@ test.each([
   "http://10.0.0.1.example.com",
   "http://shop.internal.example.com",
   "http://localhost:pw@example.com",
+  "http://shop.xn--p1ai",
   "http://203.0.113.7",
   "http://3405803783",
   "http://[2001:db8::1]",
@@ -46,6 +47,8 @@ test.each([
   "http://host.docker.internal",
   "http://etcd.default.svc",
   "http://etcd.default.svc.cluster.local.",
+  "http://etcd-0.etcd-headless:2379",
+  "http://etcd-0.etcd:2379",
   "http://[::1]",
   "http://[fd12::1]",
 ])("%s may get a token", (url) => {
@@ -55,8 +58,9 @@ test.each([
 test("an IPv4 address is public unless it is in a private network", () => {
   const networks = new BlockList();
   const ranges = "0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.168.0.0/16";
-  for (const [start = "", bits] of ranges.split(" ").map((one) => one.split("/")))
+  for (const [start = "", bits] of ranges.split(" ").map((one) => one.split("/"))) {
     networks.addSubnet(start, Number(bits));
+  }
   const random = new Random(1);
   const addresses = Array.from({ length: 5000 }, () => {
     const first = random.pick([10, 100, 169, 172, 192, random.below(256)]);

@@ -143,7 +143,10 @@ describe.each(["recreated", "recovered"])("in a %s group", (past) => {
     const first = await putTwice("bound");
     expect(await raft.list({ prefix: "bound", revision: first })).toMatchObject({ entries: [{ modRevision: first }] });
     const watch = await raft.watch({ key: "bound", after: `${first}` });
-    expect(await watch.next()).toMatchObject({ type: "changes", changes: [{ id: `${first + 1}` }] });
+    expect(await watch.next()).toMatchObject({
+      type: "changes",
+      changes: [{ id: expect.stringMatching(`:${first + 1}$`) as string }],
+    });
     watch.close();
   });
 
@@ -163,7 +166,10 @@ describe.each(["recreated", "recovered"])("in a %s group", (past) => {
     const watch = await raft.watch({ key: "client" });
     for (const value of ["1", "2"]) {
       const { revision } = await raft.put("client", value);
-      expect(await watch.next()).toMatchObject({ type: "changes", changes: [{ id: `${revision}` }] });
+      expect(await watch.next()).toMatchObject({
+        type: "changes",
+        changes: [{ id: expect.stringMatching(`:${revision}$`) as string }],
+      });
       breakOff();
     }
     watch.close();

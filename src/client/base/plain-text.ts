@@ -7,7 +7,9 @@ import { invalid, isLoopback, warn } from "./arguments.ts";
  * RFC 6762, RFC 8375 and ICANN's `.internal`), and those of routers, Kubernetes, Consul and Docker.
  */
 const privateName =
-  /^[^.]+$|\.(?:localhost|test|example|invalid|local|home\.arpa|internal|localdomain|lan|home|corp|intranet|private|svc|consul|docker)$/;
+  /^[^.]+$|\.(?:localhost|test|example|invalid|local|home\.arpa|internal|localdomain|lan|home|corp|intranet|private|svc|default|etcd|consul|docker)$/;
+/** Only an internationalized top-level domain has a hyphen or a digit. Kubernetes has names such as `etcd-0.etcd-peers`. */
+const serviceName = /\.(?!xn--)[a-z]+[\d-][^.]*$/;
 /** RFC 1918, link-local addresses, and the shared ones of RFC 6598, which Tailscale uses. */
 const privateIpv4 =
   /^(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|169\.254|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.[\d.]+$/;
@@ -20,7 +22,8 @@ export function isExposed(address: string): boolean {
   const url = URL.parse(address);
   if (url?.protocol !== "http:" || isLoopback(address)) return false;
   const host = url.hostname.replace(/\.$/, "");
-  return !(host.startsWith("[") ? privateIpv6.test(host) : privateName.test(host) || privateIpv4.test(host));
+  const forms = host.startsWith("[") ? [privateIpv6] : [privateName, serviceName, privateIpv4];
+  return !forms.some((form) => form.test(host));
 }
 
 export function refuseExposure(url: string): void {

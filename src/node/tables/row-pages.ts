@@ -67,8 +67,8 @@ function planFor(table: ShownTable, { column: title, operator, value: text }: Ro
   const column = findColumn(table, title);
   const isText = /CHAR|CLOB|TEXT/i.test(column.type) && column.affinity === "other";
   // In SQL, `true` and `false` are 1 and 0. A search for a part takes them as words.
-  const truth = operator === "~" ? -1 : ["false", "true"].indexOf(text.toLowerCase());
-  const value = parseValue(truth < 0 ? text : String(truth), isText);
+  const flag = operator === "~" ? -1 : ["false", "true"].indexOf(text.toLowerCase());
+  const value = parseValue(flag < 0 ? text : String(flag), isText);
   const [byKey] = table.accesses;
   if (operator === "~") {
     const bytes = value instanceof Uint8Array ? value : encodeText(typeof value === "string" ? value : text);

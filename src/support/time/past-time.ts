@@ -1,4 +1,8 @@
-/** Checks the time of a state to restore. A future one would select the newest state, with the mistake that is to be undone. */
+/**
+ * Checks the time of a state to restore.
+ *
+ * A future one would select the newest state, with the mistake that is to be undone.
+ */
 
 /** The clock of the caller may be ahead by this much. */
 const maxSkewMs = 60_000;

@@ -457,7 +457,10 @@ describe.each([
       await given("put", "v", "2");
       const watch = await follow({ key: "v", from: first.modRevision });
       const { changes } = (await watch.next()) as { changes: { id: string; entry: { value: unknown } }[] };
-      expect(changes[0]).toMatchObject({ id: String(first.modRevision), entry: { value: bytes("1") } });
+      expect(changes[0]).toMatchObject({
+        id: expect.stringMatching(`:${first.modRevision}$`) as string,
+        entry: { value: bytes("1") },
+      });
       const rest = await follow({ key: "v", after: changes[0]?.id });
       expect(await rest.next()).toMatchObject({ changes: [{ entry: { value: bytes("2") } }] });
       await watch.end();

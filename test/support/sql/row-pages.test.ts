@@ -103,7 +103,7 @@ test.each(["", "INTEGER", "BOOLEAN", "REAL", "TEXT"])(
         const sign = { "=": "IS", "!=": "IS NOT" }[operator as string] ?? operator;
         // `IS true` would hold for each number but 0.
         const expected = sql.exec(`SELECT id FROM t WHERE v ${sign} +${value}`).toArray();
-        expect(idsOf(operator, value), operator + value).toEqual(expected.map(({ id }) => id));
+        expect([operator, value, idsOf(operator, value)]).toEqual([operator, value, expected.map(({ id }) => id)]);
       }
     }
     expect([idsOf("~", "true"), idsOf("~", "null")]).toEqual([[5], [4]]);

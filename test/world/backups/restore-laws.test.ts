@@ -318,7 +318,7 @@ test("one command restores several objects or all, and a wrong name restores non
     const ahead = new Date(Date.now() + 7_200_000).toISOString();
     for (const which of ["a", "a b:1", "--all"]) {
       expect(await world.raftctl(`objects restore ROOM ${which} --time ${ahead} --yes`)).toMatch(
-        /future[^]*exit [12]$/,
+        which === "--all" ? /future[^]*exit 1$/ : /^exit 2$/,
       );
     }
     expect(await world.raftctl(`objects restore ROOM a typo --time ${time} --yes`)).toMatch(/exit 3$/);

@@ -54,7 +54,8 @@ test.each([1, 2, 3, 4])("seed %i: an id is valid at each door of its store, and 
   });
   await inStore(seed + 100, async (store) => {
     await store.fill(5);
-    for (const door of doors)
+    for (const door of doors) {
       await expect(store.changes(door, { after }, "k4b")).rejects.toThrow(/Read the keys again/);
+    }
   });
 });

@@ -122,8 +122,9 @@ function choicesOf(parameters: Parameters): RestoreRequest["choices"] {
 
 function wantedMomentOf(parameters: Parameters): WantedMoment {
   const revision = parameters.revision();
-  if (revision > 0 && parameters.has("time"))
+  if (revision > 0 && parameters.has("time")) {
     throw new ApiError("invalid_parameter", "time can't be combined with revision.");
+  }
   const timeMs = parameters.pastTimeMs();
   return timeMs !== undefined ? { timeMs } : revision === 0 ? {} : { revision };
 }
