@@ -12,10 +12,9 @@ const others = ["https://other.example", "https://sub.app.example", "http://app.
 async function isAdmitted(headers: Record<string, string>): Promise<boolean> {
   const request = new Request(`${own}/chat`, { headers: { upgrade: "websocket", ...headers } });
   const outcome = await connectTo(target, request, { topics: "a" as never }).catch((error: unknown) => error);
-  if (outcome instanceof Response) {
-    expect([outcome.status, await outcome.text()]).toEqual([403, expect.stringContaining("RAFT_ACCESS.origins")]);
-  }
-  return outcome instanceof TypeError;
+  if (!(outcome instanceof Response)) return outcome instanceof TypeError;
+  expect([outcome.status, await outcome.text()]).toEqual([403, expect.stringContaining("RAFT_ACCESS.origins")]);
+  return false;
 }
 
 test.each(["cookie", "cf-access-jwt-assertion"])("only the own and listed origins connect with a %s", async (name) => {
