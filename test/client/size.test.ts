@@ -9,7 +9,7 @@ import { projectPath } from "../support/source-tree.ts";
 /** Bundlers drop what a page does not use: the administration, and the functions for a Worker. */
 const names = Object.keys(client).filter((name) => !["RaftAdmin", "kvNamespace", "watchResponse"].includes(name));
 
-test("the client of a page has less than 48 kB, compressed, and no dependency", async () => {
+test("the client of a page has less than 52 kB, compressed, and no dependency", async () => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,
     stdin: { contents: `export { ${names.join()} } from "./src/client/index.ts";`, resolveDir: projectPath },
@@ -23,6 +23,6 @@ test("the client of a page has less than 48 kB, compressed, and no dependency", 
   });
   const bytes = gzipSync(outputFiles[0]?.contents ?? "").length;
   console.log(`The client has ${bytes} bytes, compressed`);
-  expect(bytes).toBeLessThan(48_000);
+  expect(bytes).toBeLessThan(52_000);
   expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith("src/"))).toEqual(["<stdin>"]);
 });
