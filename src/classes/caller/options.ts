@@ -4,8 +4,9 @@ import { ApiError } from "../../group/base/errors.ts";
 
 export interface ReplicaOptions {
   /**
-   * How long a call may take, in milliseconds. If the method waits for the outside, this limits only the part up to its
-   * first wait. Default 10,000, and 30,000 for a call from a replicated method.
+   * How long a call may take, in milliseconds, including its wait for earlier calls of the stub. If the method waits for
+   * the outside, this limits only the part up to its first wait. Default 10,000, and 30,000 for a call from a replicated
+   * method. The default starts again whenever an earlier call of the stub is answered.
    */
   readonly timeoutMs?: number;
   /** `stale`: reads come from any node, and may be behind. Default `linearizable`. */

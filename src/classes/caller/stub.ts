@@ -49,7 +49,7 @@ import { markFailure } from "./results.ts";
 import { ensureName, read, withName, withNewId, write } from "../calls/object-calls.ts";
 import { clientOf, groupEnvironment } from "../../group/client/binding-clients.ts";
 import { unlessBroken } from "./start-failure.ts";
-import { type PlainCall, Turn } from "./turns.ts";
+import { type PlainCall, Turn, Turns } from "./turns.ts";
 import { WrappedFetch } from "./wrapped-fetch.ts";
 import { fetchMethod } from "../codec/http.ts";
 import { claimIn, lostReference } from "../codec/claim.ts";
@@ -160,8 +160,7 @@ export function stubOf(
   const keepAlive = keepAliveOf(ctx);
   const targetOf = (name: string): Target => ({ ...classTarget(environment, name, timeoutMs, keepAlive), hasFewCalls });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
-  let last: Promise<unknown> = Promise.resolve();
-  let lastTurn: Turn | undefined;
+  const turns = new Turns();
   // Each call of any other stub may go to another object or node, or its caller has no connections to spare.
   const mayShare = key === null && route === undefined && !needsLookup && !hasFewCalls && consistency !== "stale";
   // A stub starts a call when the first segment of the previous one has ended. If it waited for the whole
@@ -170,14 +169,9 @@ export function stubOf(
     isAdmin: boolean,
     turn: Turn,
     work: (letNextGo: () => void) => Promise<Result>,
-  ): Promise<Result> => {
+  ): Promise<Result> =>
     // An operation can take minutes, and an operator needs the status most when a call hangs.
-    if (isAdmin && objectId === undefined) return work(() => undefined);
-    const [before, { promise, resolve }] = [last, Promise.withResolvers<void>()];
-    if (lastTurn !== undefined) lastTurn.next = turn;
-    [last, lastTurn] = [promise, turn];
-    return before.then(() => work(resolve)).finally(resolve);
-  };
+    isAdmin && objectId === undefined ? work(() => undefined) : turns.inOrder(turn, work);
   const reach = <Result>(
     target: Target,
     name: string | undefined,
@@ -196,6 +190,7 @@ export function stubOf(
   ): Promise<Result> => {
     const fanOut = joinFanOut(namespace, group);
     return afterCall(async (limit) => {
+      const calledMs = Date.now();
       const share = limit === undefined ? shareOf(argumentBytes, timeoutMs) : null;
       const { promise: sending, resolve: onSent } = Promise.withResolvers<void>();
       try {
@@ -212,7 +207,8 @@ export function stubOf(
                 hasFewCalls: true,
                 timeoutMs: givenMs ?? nodeTimeoutMs,
               };
-        const turn = new Turn(mayShare && limit === undefined ? plainCall : undefined);
+        const time = { calledMs, timeoutMs: chosen.timeoutMs, isDefault: givenMs === undefined };
+        const turn = new Turn(turns, time, mayShare && limit === undefined ? plainCall : undefined);
         return await inOrder(isAdmin, turn, (release) => {
           const letNextGo = (): void => {
             release();
@@ -269,7 +265,8 @@ export function stubOf(
   const connections: Omit<ReplicaConnections, "$admin"> = {
     connect: (request, connectOptions) => {
       if (key !== null) return using(() => Promise.reject(takesNoKey("connect()")));
-      const connect = async (target: Target, { mustHaveMoved }: Attempt): Promise<Response> => {
+      const connect = async (whole: Target, { mustHaveMoved, turn }: Attempt): Promise<Response> => {
+        const target = turn.limit(whole);
         if (mustHaveMoved) await chooseNode(target, true);
         await named(target);
         return await connectTo(target, requestForConnect(request), connectOptions);
@@ -287,16 +284,16 @@ export function stubOf(
       } catch (error) {
         return using(() => Promise.reject(error as Error));
       }
-      const send = async (target: Target, { isLeft, mustHaveMoved, letNextGo }: Attempt): Promise<Response> => {
+      const send = async (target: Target, { isLeft, mustHaveMoved, letNextGo, turn }: Attempt): Promise<Response> => {
         const asCall = async (args: Uint8Array): Promise<CallResult> =>
           await restOf(
             target,
-            await call(target, { method: fetchMethod, args, mustHaveMoved }),
+            await call(turn.limit(target), { method: fetchMethod, args, mustHaveMoved }),
             letNextGo,
             sent.signal,
           );
         return (
-          (await forward(target, sent.request, {
+          (await forward(turn.limit(target), sent.request, {
             isLeft,
             mustHaveMoved,
             prepare: () => named(target),
@@ -332,7 +329,7 @@ export function stubOf(
     const work = (target: Target, { mustHaveMoved, letNextGo, turn }: Attempt): Promise<unknown> => {
       const asCall = async (method: string, args: Uint8Array): Promise<CallResult> => {
         const send = (to: Target): Promise<CallResult> =>
-          (turn.isShared ? callWithOthers : call)(to, { method, args, mustHaveMoved }, turn);
+          (turn.isShared ? callWithOthers : call)(turn.limit(to), { method, args, mustHaveMoved }, turn);
         // A node has no calls to spare for probes.
         const first = await (callerOf(target).isNode ? send(target) : unlessBroken(target, send));
         if (sent.lent.length > 0) return await lend({ namespace, target }, first, sent.lent, letNextGo);

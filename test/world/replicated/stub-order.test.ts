@@ -193,3 +193,36 @@ test("a wrapped class gets no batch, whose retry could repeat a read after a lat
     expect(paths).toHaveLength(2);
   });
 });
+
+class Files extends Replicated {
+  override onCreate(): void {
+    this.sql.exec(table);
+  }
+
+  take(bytes: number): { readonly number: number; readonly text: string } {
+    const [{ id }] = this.sql.exec("INSERT INTO notes DEFAULT VALUES RETURNING id").toArray() as [{ id: number }];
+    return { number: id, text: "x".repeat(bytes) };
+  }
+}
+
+test("a long trip whose results exceed the limit of a batch returns them all, and runs each call once", async () => {
+  await inWorld({ ...settings, seed: 1, nodeClass: Files as unknown as typeof cartClass }, async (world) => {
+    world.timeline.isTracing = false;
+    const env = world.envOf(world.nameIsolate("eu"));
+    const stub = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Files>, env).get("files");
+    await stub.take(0);
+    const sizes = Array.from({ length: 24 }, (_, at) => (at < 10 ? 0 : 1_400_000));
+    const results = await Promise.all(sizes.map((bytes) => stub.take(bytes)));
+    expect(results.map(({ number, text }) => [number, text.length])).toEqual(sizes.map((bytes, at) => [at + 2, bytes]));
+  });
+});
+
+test("without a timeout of its own, a stub serves more single calls than fit into the default", async () => {
+  await inWorld({ ...settings, seed: 1, nodeClass: replicate(PlainNotes) as never }, async (world) => {
+    world.timeline.isTracing = false;
+    const env = world.envOf(world.nameIsolate("as"));
+    const stub = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Notes>, env).get("notes");
+    const tookMs = await world.timed(() => Promise.all(Array.from({ length: 80 }, (_, at) => stub.add("as", at))));
+    expect(tookMs).toBeGreaterThan(10_000);
+  });
+});
