@@ -95,7 +95,7 @@ test.each([
   onTestFinished(() => own.mockRestore());
   const cart = replicas(CART).get(use);
   const others = isolate.memory().share(use);
-  others.hold(32 * 1024 * 1024, 60_000);
+  others.hold(44 * 1024 * 1024, 60_000);
   await expect(cart.add("x".repeat(length))).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
   expect(await cart.add("x".repeat(otherLength))).toHaveProperty("total", 1);
   others.release();
@@ -108,7 +108,7 @@ fourCalls.configure(["peer"], 1000);
 
 test("the calls that a method has left go through its node a few at a time, although other calls fill the memory", async () => {
   const others = isolate.memory().share("shortCalls");
-  others.hold(32 * 1024 * 1024, 60_000);
+  others.hold(44 * 1024 * 1024, 60_000);
   const calls: DeferredCall[] = [];
   const endMethod = deferCalls(calls, {}, {});
   // Only the namespace of the node reaches an object.

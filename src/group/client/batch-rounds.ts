@@ -87,8 +87,9 @@ export async function sendBatch(
       if (answer === undefined && at > lastAccepted) open.set(index, command);
       return answer ?? index;
     });
-    // This node returned no result for some commands, so look for the leader again.
-    if (open.size > 0) view.forgetLeader(position.node);
+    // Unless it was overloaded, a node that returned no result for some commands may have stopped leading.
+    if (open.size > 0 && failure.code === "overloaded") view.queueOf(call.path).refused("leader");
+    else if (open.size > 0) view.forgetLeader(position.node);
     if (failure.code === "timeout") timeouts += 1;
     // An open command keeps this error if the deadline comes before the next round.
     return answers.map((answer) => (typeof answer === "number" ? errorOf(answer) : answer));

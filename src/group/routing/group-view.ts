@@ -23,6 +23,7 @@ import {
 import type { Failure } from "./refusals.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import { CallBundler } from "./transport/call-bundler.ts";
+import { LeaderQueue } from "./leader-queue.ts";
 import { CallWindow, FirstCalls } from "./transport/call-window.ts";
 import { BlockedCallers, callerOf } from "./transport/caller.ts";
 import type { CallResult, NodeCall, Position } from "./transport/node-call.ts";
@@ -37,11 +38,6 @@ export interface GroupMembers {
 
 /** Latencies are compared in steps of this size. Nodes within the same step count as equally near. */
 const sameMs = 20;
-/**
- * After a leader has refused a call as overloaded, the isolate refuses similar calls itself for this long. Such a
- * leader has queued work for longer than that, so the pause does not leave it without work.
- */
-const overloadPauseMs = 100;
 /** The most discoveries of one group that run at the same time. */
 const maxDiscoveries = 4;
 /**
@@ -91,6 +87,8 @@ interface Discovery {
 
 interface KnownNode extends NodeHealth {
   window?: CallWindow;
+  /** When a call for its status has last timed out while the isolate was crowded. */
+  missedAtMs?: number;
   readonly firstCalls: FirstCalls;
   /**
    * The latest open call for the node's status, from a caller that needs its six open calls (the platform's limit) for
@@ -150,7 +148,7 @@ export class GroupView {
   private proofEndsMs = Number.NEGATIVE_INFINITY;
   /** When each kind of call in `pausesMs` was last made. */
   private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
-  private readonly pausedUntilMs = { reads: 0, writes: 0 };
+  private readonly queues: { reads?: LeaderQueue; writes?: LeaderQueue } = {};
   private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
@@ -256,7 +254,8 @@ export class GroupView {
   }
 
   doubts(node: string): boolean {
-    return this.verdict(node) === "doubted";
+    if (this.verdict(node) !== "doubted") return false;
+    return node !== this.leader || this.node(node).hasFailed || !this.isLeaderBusy;
   }
 
   isUnheard(node: string): boolean {
@@ -315,16 +314,17 @@ export class GroupView {
     return distances.map(({ member }) => member);
   }
 
-  /**
-   * Records that the leader had too many requests. A refusal costs the leader time that it needs for the accepted requests,
-   * and its object gets only about 1,000 requests a second. So for a moment this isolate refuses further requests itself.
-   */
-  overloaded(path: NodeCall["path"]): void {
-    this.pausedUntilMs[loadOf(path)] = Date.now() + overloadPauseMs;
+  get isLeaderBusy(): boolean {
+    return this.queues.writes?.isBusy === true || this.queues.reads?.isBusy === true;
   }
 
-  isOverloaded(path: NodeCall["path"]): boolean {
-    return Date.now() < this.pausedUntilMs[loadOf(path)];
+  get isCrowded(): boolean {
+    return this.queues.writes?.isCrowded === true || this.queues.reads?.isCrowded === true;
+  }
+
+  /** A leader limits its reads and its writes separately. */
+  queueOf(path: NodeCall["path"]): LeaderQueue {
+    return (this.queues[path === internalPath.query ? "reads" : "writes"] ??= new LeaderQueue());
   }
 
   /**
@@ -353,9 +353,4 @@ export class GroupView {
 
 function newNode(): KnownNode {
   return { ...unknownHealth, firstCalls: new FirstCalls() };
-}
-
-/** A leader limits its reads and its writes separately. */
-function loadOf(path: NodeCall["path"]): "reads" | "writes" {
-  return path === internalPath.query ? "reads" : "writes";
 }

@@ -17,8 +17,9 @@ import type { Target } from "../base/target.ts";
 import { askForLeader } from "./health/discovery.ts";
 import { maxSilenceMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
+import { lastingMs, type LeaderQueue, type QueuedCall } from "./leader-queue.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
-import { failureMessages, overloadError } from "./refusals.ts";
+import { failureMessages, overloadMessage } from "./refusals.ts";
 import { RequestTrace } from "./request-log.ts";
 import {
   isProposal,
@@ -62,7 +63,7 @@ export type LeaderAttempt = (leader: MemberSpecification, call: NodeCall) => Pro
 
 /**
  * Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result within
- * the target's time, and at once if the leader has just reported that it is overloaded.
+ * the target's time.
  */
 export async function askLeader(
   nodes: NodeClient,
@@ -71,22 +72,27 @@ export async function askLeader(
   attempt?: LeaderAttempt,
 ): Promise<NodeAnswer> {
   const loop = new RetryLoop(nodes, target, call);
-  if (loop.view.isOverloaded(call.path) && isOrdinary(call, target)) {
-    const error = loop.error(overloadError.code, overloadError.message);
-    loop.end(error);
-    throw error;
+  const search = new LeaderSearch(loop, attempt);
+  try {
+    const { body, position } = await loop.run(search);
+    search.served();
+    target.writes?.answered(target.group, position.generation);
+    return { body, position, ambiguous: loop.state.ambiguous };
+  } finally {
+    search.leaveQueue();
   }
-  const { body, position } = await loop.run(new LeaderSearch(loop, attempt));
-  target.writes?.answered(target.group, position.generation);
-  return { body, position, ambiguous: loop.state.ambiguous };
 }
 
-/** Whether an overloaded leader refuses the call. */
-function isOrdinary({ path, body }: LeaderCall, { application }: Target): boolean {
-  if (path === internalPath.query) return body === null || application?.isUrgent(body, "query") !== true;
-  if (path === internalPath.propose) return body === null || application?.isUrgent(body, "command") !== true;
-  return path === internalPath.proposeAll;
+const queuedPaths: ReadonlySet<string> = new Set([internalPath.query, internalPath.propose, internalPath.proposeAll]);
+
+/** Whether an overloaded leader still takes the call. */
+function isUrgent({ path, body }: LeaderCall, { application }: Target): boolean {
+  if (body === null || path === internalPath.proposeAll) return false;
+  return application?.isUrgent(body, path === internalPath.query ? "query" : "command") === true;
 }
+
+/** A client pauses for half of `Retry-After` or longer. It must not bring back the calls that were shed. */
+const shedHeaders = { "retry-after": String((2 * lastingMs) / 1000) };
 
 /**
  * Returns when a majority has confirmed a leader. This is a step beside or before the attempts of a request, so its
@@ -119,6 +125,8 @@ export class LeaderSearch implements Route<Answer> {
   readonly loop: RetryLoop;
   private readonly attempt: LeaderAttempt;
   private hasJustFailed = false;
+  /** Whether the last step was a pause in the `LeaderQueue`. */
+  private isPausing = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
   /** Whether only quiescent followers had named the leader of the last attempt. If it is silent, they can start an election at once. */
@@ -129,6 +137,8 @@ export class LeaderSearch implements Route<Answer> {
    */
   private witnesses: Discovered["answered"] | undefined;
   private ownCalls: OpenCalls | undefined;
+  /** Undefined until a call of `queuedPaths` knows a leader. */
+  private queued: { readonly queue: LeaderQueue; readonly place: QueuedCall } | undefined;
 
   constructor(loop: RetryLoop, attempt: LeaderAttempt = (leader, call) => loop.nodes.call(leader, call)) {
     this.loop = loop;
@@ -146,6 +156,8 @@ export class LeaderSearch implements Route<Answer> {
 
   next(): RouteStep | Promise<RouteStep> {
     const { target } = this.loop;
+    if (this.isPausing) this.queued?.queue.woke(this.queued.place);
+    this.isPausing = false;
     if (this.hasJustFailed) {
       this.hasJustFailed = false;
       if (target.writes?.mayHaveEffect === true) target.writes.tie(target.group, this.loop.passedMs);
@@ -164,11 +176,24 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   failed({ id }: MemberSpecification, result: Unserved): RetryDecision {
-    const { monitor, view, call, kind, state, remainingMs } = this.loop;
-    this.hasJustFailed = true;
-    if (isOverloaded(result)) view.overloaded(call.path);
+    const { monitor, kind, state, remainingMs } = this.loop;
+    const { queued } = this;
+    const isRefused = queued !== undefined && isOverloaded(result);
+    // The queue decides when a refused call is sent again.
+    this.hasJustFailed = !isRefused;
+    if (isRefused) queued.queue.refused(result.kind === "refusal" ? "leader" : "platform", queued.place);
+    else if (isTimeout(result)) queued?.queue.timedOut(queued.place);
+    else this.leaveQueue();
     monitor.failed(id, result);
     return afterLeaderAttempt(kind, state, result, remainingMs);
+  }
+
+  served(): void {
+    this.queued?.queue.served(this.queued.place);
+  }
+
+  leaveQueue(): void {
+    this.queued?.queue.leave(this.queued.place);
   }
 
   nextPause(): Pause {
@@ -200,7 +225,36 @@ export class LeaderSearch implements Route<Answer> {
     const { path } = this.loop.call;
     // A crowd of these calls reaches the leader in a few bundles.
     const sharesRequests = path === internalPath.propose || path === internalPath.query;
-    return sharesRequests || this.loop.view.windowOf(leader.id).admit() ? leader : "window";
+    const pauseMs = queuedPaths.has(path) ? this.pauseInQueue(leader) : 0;
+    this.isPausing = pauseMs > 0;
+    if (this.isPausing) return pauseMs;
+    if (sharesRequests || this.loop.view.windowOf(leader.id).admit()) return leader;
+    this.leaveQueue();
+    return "window";
+  }
+
+  /** Returns 0 if it is this call's turn. Throws `overloaded` if that can't come in time. */
+  private pauseInQueue({ id }: MemberSpecification): number {
+    const { loop } = this;
+    const { call, target, state } = loop;
+    const { queue, place } = (this.queued ??= {
+      queue: loop.view.queueOf(call.path),
+      place: {
+        timeoutMs: target.timeoutMs,
+        endMs: Date.now() + loop.remainingMs,
+        bytes: call.body?.length ?? 0,
+        dueMs: 0,
+        sentMs: Number.NaN,
+        crowd: 0,
+      },
+    });
+    const isFirst = place.dueMs === 0 && state.failure !== "overloaded";
+    const mayPass = (): boolean => isFirst && ((queue.passesBundles && this.joinsBundle) || isUrgent(call, target));
+    const turn = queue.ask(place, id, mayPass);
+    if (turn === "now") return 0;
+    if (typeof turn === "number") return turn;
+    if (turn === "late" && state.hasFailed && state.failure !== "no_leader") throw loop.exhausted();
+    throw loop.error("overloaded", overloadMessage, turn === "shed" ? { headers: shedHeaders } : {});
   }
 
   /**
@@ -208,11 +262,15 @@ export class LeaderSearch implements Route<Answer> {
    * time left does not wait, because it needs that time for itself.
    */
   private isDelayedAt({ id }: MemberSpecification): boolean {
-    const { target, view, call, remainingMs, attemptMs } = this.loop;
+    const { target, view, remainingMs } = this.loop;
     if (!mayBeBlocked(target) || !view.isUnheard(id) || remainingMs < 3 * maxSilenceMs) return false;
-    const joinsBundle = isBundled({ ...target, ...call, consistency: "linearizable", timeoutMs: attemptMs });
     const { firstCalls, silentSinceMs } = view.node(id);
-    return !firstCalls.admit(joinsBundle, silentSinceMs);
+    return !firstCalls.admit(this.joinsBundle, silentSinceMs);
+  }
+
+  private get joinsBundle(): boolean {
+    const { target, call, attemptMs } = this.loop;
+    return isBundled({ ...target, ...call, consistency: "linearizable", timeoutMs: attemptMs });
   }
 
   private async prepare(known: MemberSpecification | undefined): Promise<RouteStep> {
@@ -292,8 +350,6 @@ export class LeaderSearch implements Route<Answer> {
     }
     if (leader !== undefined && !monitor.suspects(leader.id)) return leader;
     await monitor.replace(found, this.discoveryMs, loop.passedMs, this.hasTimedOut);
-    // That node may be the leader, and further calls would only add to its load.
-    if (leader === undefined && found.overloaded) throw loop.error(overloadError.code, overloadError.message);
     return undefined;
   }
 

@@ -10,7 +10,7 @@
  */
 
 import { identifiersIn, regions } from "../../support/settings/env.ts";
-import { type Consistency, internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
+import { type Consistency, internalPath, maxAttemptMs, type MemberSpecification } from "../../node/protocol/calls.ts";
 import { encodeJson, parseJson } from "../../support/json/json.ts";
 import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../../node/protocol/membership.ts";
 import { isOwnLimit } from "../../node/protocol/platform-refusals.ts";
@@ -223,8 +223,24 @@ export class NodeClient {
   }
 
   call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
-    const isSerialized = call.path === internalPath.status && mayBeBlocked(call);
-    return isSerialized ? this.askOneAtATime(member, call) : this.callNow(member, call);
+    if (call.path !== internalPath.status) return this.callNow(member, call);
+    return mayBeBlocked(call) ? this.askOneAtATime(member, call) : this.askStatus(member, call);
+  }
+
+  /**
+   * A call that has timed out stays in the platform's queue. If that queue is why a node is silent, the searches of many
+   * isolates would keep it full. So after a timeout in a crowd, that node gets no such call for some time.
+   */
+  private async askStatus(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const view = this.view(call);
+    const node = view.node(member.id);
+    if (ageOf(node.missedAtMs ?? -Infinity) < maxAttemptMs && view.doubts(member.id)) {
+      await pause(Math.min(call.timeoutMs, firstDiscoveryMs));
+      return timedOut;
+    }
+    const result = await this.callNow(member, call);
+    if (isTimeout(result) && view.isCrowded) node.missedAtMs = Date.now();
+    return result;
   }
 
   /**
@@ -245,7 +261,7 @@ export class NodeClient {
     }
     const own = { sinceMs: Date.now() };
     if (view.blocked.find(call) === undefined) node.openStatus = own;
-    const result = await this.callNow(member, { ...call, timeoutMs });
+    const result = await this.askStatus(member, { ...call, timeoutMs });
     if (node.openStatus === own) node.openStatus = undefined;
     return result;
   }
@@ -400,6 +416,7 @@ export class NodeClient {
     if (attempt.kind === "overloaded") return;
     // The caller's impatience is no failure of the node, which only remains silent.
     if (isTimeout(attempt) && (timeoutMs < firstDiscoveryMs || this.backlog.mayHold(group, startMs))) return;
+    if (isTimeout(attempt) && node === view.leader && view.isLeaderBusy) return;
     if (attempt.kind !== "unreachable") view.signal(node, "responded", startMs);
     else view.signal(node, isOfSender(attempt) ? "withdrawn" : "failed", startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {

@@ -79,7 +79,7 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
     this.needsPreparation = last !== undefined;
     if (round.isCrowded) return "window";
     const failures = round.failures.map(({ result }) => result);
-    this.loop.follow(afterRound(this.loop.state, failures, this.rounds.isLast?.(failures) === true));
+    this.loop.follow(afterRound(this.loop.kind, this.loop.state, failures, this.rounds.isLast?.(failures) === true));
     return this.search.nextPause();
   }
 

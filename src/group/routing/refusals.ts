@@ -23,10 +23,7 @@ export const failureMessages: Readonly<Record<Failure, string>> = {
   overloaded: "Too many large requests are in progress. Try again later.",
 };
 
-export const overloadError = {
-  code: "overloaded",
-  message: "This group has more requests than it can answer in time. Try again later.",
-} as const satisfies FinalError;
+export const overloadMessage = "This group has more requests than it can answer in time. Try again later.";
 
 export interface Handling {
   /** The error if no later attempt succeeds. */
@@ -69,14 +66,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   no_memory: { failure: "overloaded" },
   slow_read: { failure: "timeout", hasReason: true },
   held: { failure: "timeout", hasReason: true },
-  overloaded: {
-    failure,
-    isLocal: true,
-    final: (reason) => ({
-      ...overloadError,
-      message: `This group is overloaded: ${withPeriod(reason)} Try again later.`,
-    }),
-  },
+  overloaded: { failure: "overloaded" },
   bad_request: {
     failure,
     isLocal: true,
@@ -139,6 +129,7 @@ export function finalError({ code, message }: Pick<Refusal, "code" | "message">)
 
 /** The node's reason as a message for the client, if it is more precise than the message of its `failure`. */
 export function reasonOf({ code, message }: Pick<Refusal, "code" | "message">): string | undefined {
+  if (code === "overloaded") return `This group is overloaded: ${withPeriod(message)} Try again later.`;
   if (handlingOf(code).hasReason !== true || message === "") return undefined;
   return withPeriod(message.charAt(0).toUpperCase() + message.slice(1));
 }

@@ -26,7 +26,7 @@ import { LeaderMonitor } from "./health/leader-monitor.ts";
 import { holdsForMajority } from "./health/member-walk.ts";
 import { maxSilenceMs } from "./health/node-health.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
-import { failureMessages, type FinalError, overloadError } from "./refusals.ts";
+import { failureMessages, type FinalError, overloadMessage } from "./refusals.ts";
 import { RequestTrace } from "./request-log.ts";
 import {
   attemptMsOf,
@@ -37,6 +37,8 @@ import {
   firstState,
   kindOf,
   maxDiscoveryMs,
+  maxLateBackoffMs,
+  overloadBackoffMs,
   promisesRetry,
   type RetryState,
 } from "./retry-policy.ts";
@@ -64,7 +66,8 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
  * (`FirstCalls`). `window`: too many calls are queued at the node (`CallWindow`).
  */
 export type Pause = "backoff" | "search" | "response" | "window";
-export type RouteStep = MemberSpecification | Pause;
+/** A number is the pause in milliseconds of a request that waits in a `LeaderQueue`. */
+export type RouteStep = MemberSpecification | Pause | number;
 export type Served = { readonly kind: "answer" | "open" };
 
 /** Chooses the nodes of a request. */
@@ -98,6 +101,7 @@ export class RetryLoop {
   private readonly deadline: Deadline;
   private readonly trace: RequestTrace;
   private backoff: Backoff | undefined;
+  private overloadBackoff: Backoff | undefined;
   private attempts: Attempts | undefined;
   /**
    * When a write without an idempotency key is repeated, the leader searches its log for the earlier attempt, from this
@@ -144,9 +148,9 @@ export class RetryLoop {
         trace.enter("search");
         const next = route.next();
         const step = typeof next === "object" && "then" in next ? await next : next;
-        if (typeof step === "string") {
+        if (typeof step !== "object") {
           if (step !== "search") trace.enter("pause");
-          await this.wait(step);
+          await (typeof step === "number" ? pause(step) : this.wait(step));
           continue;
         }
         trace.enter("node");
@@ -216,11 +220,14 @@ export class RetryLoop {
   private async wait(reason: Pause): Promise<void> {
     if (reason === "response") return await this.view.searches.wait(this.target, maxSilenceMs);
     if (reason === "window") {
-      this.explain({ failure: "overloaded", reason: overloadError.message });
+      this.explain({ failure: "overloaded", reason: overloadMessage });
       await pause(Math.max(0, Math.min(this.nodes.retrySlots.nextMs(), this.remainingMs)));
     }
     this.backoff ??= new Backoff(firstBackoffMs, backoffLimitMs(0));
-    const waitMs = this.backoff.nextMs(backoffLimitMs(this.passedMs));
+    const waitMs =
+      reason === "backoff" && this.state.failure === "overloaded"
+        ? (this.overloadBackoff ??= new Backoff(overloadBackoffMs, maxLateBackoffMs)).nextMs()
+        : this.backoff.nextMs(backoffLimitMs(this.passedMs));
     if (this.remainingMs <= waitMs || this.state.platform?.isLasting === true) throw this.exhausted();
     await (reason === "search" ? this.awaitSearch(waitMs) : pause(waitMs));
   }

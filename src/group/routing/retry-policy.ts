@@ -12,7 +12,7 @@ import { internalPath, maxAttemptMs, type MemberSpecification } from "../../node
 import type { PlatformRefusal } from "../../node/protocol/platform-refusals.ts";
 import { isSettingError } from "../../support/settings/setting-error.ts";
 import { withPeriod } from "../base/errors.ts";
-import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
+import { type Failure, type FinalError, handlingOf, overloadMessage, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";
 
 /** How long a node may take to return its status: two round trips around the world. */
@@ -49,7 +49,9 @@ export const firstBackoffMs = 10;
  * takes some 200 ms.
  */
 const maxBackoffMs = 80;
-const maxLateBackoffMs = 1000;
+export const maxLateBackoffMs = 1000;
+/** The first pause after a refusal for overload, unless `LeaderQueue` sets it. */
+export const overloadBackoffMs = 100;
 
 /**
  * How each kind of call is retried.
@@ -149,10 +151,8 @@ export function afterLeaderAttempt(
   result: Unserved,
   remainingMs: number,
 ): RetryDecision {
-  if (result.kind === "overloaded") {
-    // The platform retries calls with an effect by itself, and reports only its last error.
-    return { state: { ...state, ambiguous: state.ambiguous || callKinds[kind].hasEffect }, next: overloadError };
-  }
+  // The platform retries calls with an effect by itself, and reports only its last error.
+  if (result.kind === "overloaded") return failed(kind, state, "overloaded", true, overloadMessage);
   if (result.kind === "unreachable") {
     const known = { ...state, platform: result.platform ?? state.platform };
     // The last attempt can be too short for the leader to repeat its reason.
@@ -173,7 +173,7 @@ export function afterLeaderAttempt(
 
 /** After an attempt that other nodes may serve, too. */
 export function afterNodeAttempt(kind: CallKind, state: RetryState, result: Unserved): RetryDecision {
-  if (result.kind === "overloaded") return failed(kind, state, "unavailable", false);
+  if (result.kind === "overloaded") return failed(kind, state, "overloaded", false, overloadMessage);
   if (result.kind === "unreachable") {
     const attemptLimitMs = state.attemptLimitMs * (result.wasArriving === true ? patienceFactor : 1);
     return failed(
@@ -213,9 +213,16 @@ function failed(
 }
 
 /** After each node has failed to serve the request. */
-export function afterRound(state: RetryState, failures: readonly Unserved[], isLast: boolean): RetryDecision {
-  const message = "The nodes have too many streams or requests.";
-  if (failures.every(isOverloaded)) return { state, next: { code: "overloaded", message } };
+export function afterRound(
+  kind: CallKind,
+  state: RetryState,
+  failures: readonly Unserved[],
+  isLast: boolean,
+): RetryDecision {
+  // A stream keeps its place for any time, so waiting for one would not help.
+  if (kind !== "read" && failures.every(isOverloaded)) {
+    return { state, next: { code: "overloaded", message: "The nodes have too many streams or requests." } };
+  }
   const startFailure = failures.every(({ kind }) => kind === "unreachable") ? startError(failures) : undefined;
   return { state, next: startFailure ?? (isLast ? "giveUp" : "retry") };
 }
@@ -269,11 +276,13 @@ export function afterDiscovery(state: RetryState, found: Discovered, passedMs: n
   const isDeleted = failure === "group_deleted";
   // If a leader is named, the reason why the last attempt failed stays the most precise one.
   const cause = (silent === null || isDeleted) && { failure, reason: undefined };
+  // The node that the platform has refused may be the leader.
+  const overload = found.overloaded && !isDeleted && ({ failure: "overloaded", reason: overloadMessage } as const);
   // Nodes that do not respond may be overloaded, so the next discovery waits longer for them.
   const isSlow = silent === null ? failure === "unavailable" : passedMs >= maxElectionMs;
   const discoveryLimitMs = Math.min(maxDiscoveryMs, state.discoveryLimitMs * (isSlow ? 2 : 1));
   return {
-    state: { ...state, ...cause, platform, discoveryLimitMs },
+    state: { ...state, ...cause, ...overload, platform, discoveryLimitMs },
     next: isDeleted || found.platform?.isLasting === true ? "giveUp" : "retry",
   };
 }

@@ -50,7 +50,7 @@ export interface OutageEvidence {
   readonly complaints: number;
   /** Whether an outage has recently moved the leadership to or from this node. */
   readonly isRepeated: boolean;
-  /** See `StateMachine.needsLeader`. */
+  /** See `Handover.isPatient`. */
   readonly isNeeded?: boolean;
 }
 

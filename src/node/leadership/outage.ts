@@ -57,6 +57,7 @@ export class OutageReports {
   called(missed: NodeId | null, isHeard: boolean, isRequest: boolean): void {
     const { id, leader } = this.host.driver.raft;
     if (isRequest) this.accepted = null;
+    this.host.handover.called();
     // This node would be no better as leader for a caller that does not hear it either.
     if (missed !== null && missed === leader && isHeard) this.missedLeader = missed;
     if (isHeard) this.outage = null;
@@ -92,7 +93,7 @@ export class OutageReports {
     const { sinceMs, hasCalls, complaints } = this.outage;
     const isSuccessor = term === this.lastReport.term + 1 && nowMs - this.lastReport.atMs < calmMs;
     const hasReturned = term !== this.lastHandOver.term && nowMs - this.lastHandOver.atMs < calmMs;
-    const [isRepeated, { isNeeded }] = [isSuccessor || hasReturned, this.host.handover];
+    const [isRepeated, isNeeded] = [isSuccessor || hasReturned, this.host.handover.isPatient];
     const evidence = { lastedMs: nowMs - sinceMs, hasCalls, complaints, isRepeated, isNeeded };
     if (!endsLeadership(evidence) || !this.host.handover.request(follower, "outage")) return;
     if (hasCalls) this.lastHandOver = { term, atMs: nowMs };

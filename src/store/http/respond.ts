@@ -68,8 +68,8 @@ export function errorResponse(error: ApiError, lastSeen: Position | undefined, a
   const status = statusOfCode(error.code);
   const retry = status === 429 || status === 503 ? { "retry-after": "1" } : {};
   return jsonResponse(status, { error: errorJson(error, advice) }, error.position ?? lastSeen, {
-    ...error.headers,
     ...retry,
+    ...error.headers,
   });
 }
 

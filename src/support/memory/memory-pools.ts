@@ -78,7 +78,7 @@ const rules = {
   /** Unanswered calls to replicated objects with their arguments, at their callers. */
   calls: { policy: "refuse", floorMiB: 0.5, capMiB: 32 },
   /** Like `calls`, for short calls, which long calls must not crowd out. */
-  shortCalls: { policy: "refuse", floorMiB: 2, capMiB: 24 },
+  shortCalls: { policy: "refuse", floorMiB: 2, capMiB: 44 },
   /**
    * The calls that replicated methods have deferred until their commit. No caller can retry those calls, so the floor
    * equals the cap, and other pools can't crowd them out.

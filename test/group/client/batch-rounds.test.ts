@@ -123,10 +123,13 @@ describe("commands that have not taken effect", () => {
     ]);
   });
 
-  test("are not retried if they are invalid or the node is overloaded", async () => {
-    answerWith((command) => (command === "1" ? done(command) : refused(command === "2" ? "too_large" : "overloaded")));
-    expect((await propose(["1", "2", "3"], true)).value).toEqual(["1! at 101 by n1", "too_large", "overloaded"]);
-    expect(batches).toHaveLength(1);
+  test("are not retried if they are invalid, but are if the node was overloaded", async () => {
+    let refusals = 2;
+    const outcomeOf = (command: string): CallOutcome =>
+      command === "3" && (refusals -= 1) >= 0 ? refused("overloaded") : done(command);
+    answerWith((command) => (command === "2" ? refused("too_large") : outcomeOf(command)));
+    const { value } = await propose(["1", "2", "3"], true);
+    expect(value).toEqual(["1! at 101 by n1", "too_large", expect.stringMatching(/^3! at/)]);
   });
 
   test("until the timeout are reported as not ambiguous", async () => {

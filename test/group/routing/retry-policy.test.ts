@@ -48,11 +48,11 @@ test.each<[CallKind, number, number, number, boolean]>([
 test.each<[CallKind, string, Unserved, number]>([
   ["read", "retry timeout", timedOut, 10_000],
   ["read", "retry unavailable", unreachable, 2500],
-  ["read", "fail overloaded", { kind: "overloaded" }, 2500],
+  ["read", "retry overloaded", { kind: "overloaded" }, 2500],
   ["confirmation", "retry timeout", refused("timeout", true), 5000],
   ["commandStream", "retry timeout", timedOut, 2500],
   ["keyedWrite", "retry timeout, ambiguous", timedOut, 5000],
-  ["keyedWrite", "fail overloaded, ambiguous", { kind: "overloaded" }, 2500],
+  ["keyedWrite", "retry overloaded, ambiguous", { kind: "overloaded" }, 2500],
   ["keyedWrite", "fail store_full", refused("store_full"), 2500],
   ["keyedWrite", "retry no_leader", refused("deleted"), 2500],
   ["keylessWrite", "retry unavailable, ambiguous", unreachable, 30_000],
@@ -71,7 +71,7 @@ test("a refusal does not end the ambiguity of an earlier attempt", () => {
 });
 
 test.each<[RefusalCode, string]>([
-  ["overloaded", "retry unavailable"],
+  ["overloaded", "retry overloaded"],
   ["deleted", "retry group_deleted"],
   ["future_index", "fail future_index"],
 ])("a read that one of several nodes refuses as %s: %s", (code, expected) => {

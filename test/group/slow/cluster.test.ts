@@ -354,22 +354,14 @@ describe("without a response", () => {
 });
 
 describe("an overloaded node", () => {
-  test("is not called again for a moment", async () => {
+  test("is called less and less often until the timeout", async () => {
     const client = await settledClient();
     client.group.faults.set("n1", faults.overloaded);
-    // The first call may have been a retry by the platform, after an attempt that reached the node.
-    for (const [headers, ambiguous] of [
-      [{}, true],
-      [repeatable, false],
-    ] as const) {
-      const { value, elapsedMs } = await elapse(client.put("/v1/kv/a", "1", headers));
-      expect([value.headers.get("retry-after"), elapsedMs]).toEqual(["1", 0]);
-      expect(await failure(value)).toEqual({ status: 429, code: "overloaded", ambiguous });
-    }
-    expect(client.nodes.asked()).toEqual(["n1"]);
-    await elapse(new Promise((resolve) => setTimeout(resolve, 100)));
-    await elapse(client.put("/v1/kv/a", "1"));
-    expect(client.nodes.asked()).toEqual(["n1", "n1"]);
+    const { value, elapsedMs } = await elapse(client.put("/v1/kv/a", "1", repeatable));
+    expect([value.headers.get("retry-after"), elapsedMs > 9000]).toEqual(["1", true]);
+    // A call may have been a retry by the platform, after an attempt that reached the node.
+    expect(await failure(value)).toEqual({ status: 429, code: "overloaded", ambiguous: true });
+    expect(client.nodes.asked().filter((node) => node === "n1").length).toBeLessThan(40);
   });
 
   test.each([

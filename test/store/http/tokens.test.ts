@@ -216,7 +216,7 @@ describe("another isolate", () => {
   });
 
   test("lets nobody in when the records can't be read", async () => {
-    vi.useFakeTimers({ toFake: ["Date"] });
+    vi.useFakeTimers({ toFake: ["Date"], shouldAdvanceTime: true });
     const deployment = new Deployment();
     const token = await deployment.create({});
     const other = deployment.isolate();
@@ -224,7 +224,7 @@ describe("another isolate", () => {
     deployment.nodes.group(systemGroup).fail(faults.overloaded);
     expect((await other.get("/v1/kv", as(token))).status).toBe(200);
     vi.setSystemTime(Date.now() + 10_000);
-    expect((await other.get("/v1/kv", as(token))).status).toBe(429);
+    expect((await other.get("/v1/kv?timeout=1s", as(token))).status).toBe(429);
     expect((await other.get("/v1/kv", first)).status).toBe(200);
   });
 

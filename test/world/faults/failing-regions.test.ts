@@ -405,7 +405,7 @@ describe("a leader that the platform calls overloaded", () => {
         () => (isNew ? new User(world, "eu") : user).put(),
       );
     });
-    expect([answers[0]?.status, answers.at(-1)?.status]).toEqual([429, 200]);
+    expect(answers.map(({ status }) => status)).toEqual(answers.map(() => 200));
   });
 
   test("stays if half of the calls get through", async () => {

@@ -142,6 +142,7 @@ export class LeaderMonitor {
   /** Reports or checks the leader of a late attempt, and asks the policy whether to wait on. */
   private isAbandoned({ leader, call, kind, sentMs, term }: LateAttempt, dueMs: number): boolean {
     const { nodes, target, view } = this;
+    if (view.isLeaderBusy && view.leader === leader.id) return false;
     if (dueMs <= promptMs) this.keep(this.reportIfInDoubt(leader));
     if (dueMs < promptMs || !callKinds[kind].mayRepeat) return false;
     const mayAsk = !nodes.backlog.mayHold(target.group, sentMs);
@@ -180,7 +181,7 @@ export class LeaderMonitor {
     if (result.kind === "overloaded") return this.reportLater(leader);
     const shown = result.kind === "refusal" ? handlingOf(result.refusal.code).leader : undefined;
     // Its position has updated the view already, unless that was of an earlier term.
-    if (shown !== undefined) this.view.forgetLeader(leader);
+    if (shown === "other" || (shown === "uncertain" && !this.view.isLeaderBusy)) this.view.forgetLeader(leader);
     if (shown === "other" || (result.kind === "unreachable" && !isOfSender(result))) this.setSuspect(leader);
   }
 
