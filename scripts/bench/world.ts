@@ -9,7 +9,9 @@ import type { Options } from "./options.ts";
 /** Prints a line for each figure. Returns false if none has this name, or if the comparison with a release fails. */
 export async function measureWorld({ only, settings, world, against, trace }: Options): Promise<boolean> {
   const conditions = { ...world, scale: settings.scale };
-  const chosen = (await loadFigures(world.map)).filter(({ name }) => name.includes(only));
+  const chosen = (await loadFigures(world.map)).filter(({ name, isLong }) =>
+    only === "" ? !isLong : name.includes(only),
+  );
   if (chosen.length === 0) {
     console.error(`no figure has ${JSON.stringify(only)} in its name`);
     return false;

@@ -71,11 +71,12 @@ export function overHttp(world: World, place: Place, token?: string): RaftClient
 }
 
 /** Each call of a method is a request with six calls of its own. */
-export function overRpc(world: World, place: Place, Binding: typeof Raft): Raft {
+export function overRpc(world: World, place: Place, Binding: typeof Raft, props?: object): Raft {
   const actor = new Actor(world.nameIsolate(place));
   const env = world.envOf(actor.name);
   const call = (method: PropertyKey, inputs: unknown[]): unknown => {
-    const entrypoint = new Binding(Object.create(platformContext) as never, env);
+    const context = Object.assign(Object.create(platformContext) as object, props && { props: { ...props } });
+    const entrypoint = new Binding(context as never, env);
     world.timeline.current = actor;
     return world.timeline.request.run(new Invocation(), (): unknown =>
       Reflect.apply(Reflect.get(entrypoint, method) as () => unknown, entrypoint, inputs),
