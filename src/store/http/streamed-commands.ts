@@ -528,7 +528,7 @@ function readId(given: unknown, path: string): Id {
 
 /** A write without a result ends the stream, unless the node has refused this one alone. */
 function lossIn(outcome: CallOutcome): StreamedAnswers["lost"] {
-  if (outcome.done || finalError(outcome) !== undefined) return null;
+  if (outcome.done || outcome.code === "overloaded" || finalError(outcome) !== undefined) return null;
   return { code: outcome.code === "timeout" ? "timeout" : "moved", ambiguous: outcome.ambiguous };
 }
 
