@@ -223,7 +223,7 @@ export function afterRound(
   if (kind !== "read" && failures.every(isOverloaded)) {
     return { state, next: { code: "overloaded", message: "The nodes have too many streams or requests." } };
   }
-  const startFailure = failures.every(({ kind }) => kind === "unreachable") ? startError(failures) : undefined;
+  const startFailure = failures.every((one) => one.kind === "unreachable") ? startError(failures) : undefined;
   return { state, next: startFailure ?? (isLast ? "giveUp" : "retry") };
 }
 

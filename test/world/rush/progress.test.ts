@@ -32,7 +32,7 @@ test.each(bursts)("a %s serves bursts that its rate allows, and a hurried call a
     await rush.sleep(random.pick([100, 1500, 3000]));
     const [second, hurried] = [rush.burst(count, timeoutMs), rush.buy(10_000)];
     const purchases = [...(await first), ...(await second), await hurried];
-    expect(tally(purchases), JSON.stringify(settings)).toEqual({ served: 2 * count + 1 });
+    expect({ settings, ...tally(purchases) }).toEqual({ settings, served: 2 * count + 1 });
     await expectEffects(rush, purchases);
   });
 });

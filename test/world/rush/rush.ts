@@ -2,7 +2,6 @@
 
 import { connect } from "../../../src/client/index.ts";
 import { exactlyOnce, KeyValueNode, raftGroup, replicas, Replicated } from "../../../src/index.ts";
-import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../sim/random.ts";
 import { Client } from "../../system/client.ts";
 import { PlatformError, type Server } from "../../system/exchange.ts";
@@ -16,7 +15,7 @@ import { play, usualSettings, World } from "../world.ts";
 
 class Hall extends Replicated {
   override onCreate(): void {
-    journal(this.sql as unknown as Sql);
+    journal(this.sql);
   }
 
   buy(buyer: string): void {
@@ -28,7 +27,7 @@ class PlainHall {
   readonly #sql: SqlStorage;
 
   constructor({ storage }: DurableObjectState) {
-    journal((this.#sql = storage.sql) as unknown as Sql);
+    journal((this.#sql = storage.sql));
   }
 
   async fetch(request: Request): Promise<Response> {
@@ -122,7 +121,10 @@ export class Rush extends World {
     const [buyer, startMs] = [`buyer${(this.#buyers += 1)}`, this.nowMs];
     const { code, ambiguous = false } = await this.#isolates[isolate % this.#isolates.length]!(buyer, timeoutMs).then(
       () => ({ code: "served", ambiguous: false }),
-      (error: Error & Partial<Purchase>) => ({ code: error.code ?? String(error), ambiguous: error.ambiguous }),
+      (error: unknown) => {
+        const known = error as Partial<Purchase>;
+        return { code: known.code ?? String(error), ambiguous: known.ambiguous };
+      },
     );
     return { buyer, startMs, endMs: this.nowMs, code, ambiguous };
   }
@@ -217,7 +219,10 @@ export class Rush extends World {
       // The timeout is among the props of the binding.
       const props = { timeoutMs: 0 };
       const raft = overRpc(this, "eu", binding!, props);
-      return (buyer, timeoutMs) => ((props.timeoutMs = timeoutMs), raft.put(buyer, ""));
+      return (buyer, timeoutMs) => {
+        props.timeoutMs = timeoutMs;
+        return raft.put(buyer, "");
+      };
     }
     const name = this.nameIsolate("eu");
     const env = this.envOf(name);
