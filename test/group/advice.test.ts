@@ -123,6 +123,8 @@ test("nothing edits a message with a regular expression", () => {
   const sources = readTree().filter(({ path }) => /^src\/.*\.tsx?$/.test(path));
   expect(sources.length).toBeGreaterThan(100);
   expect(sources.filter(({ text }) => edit.test(text)).map(({ path }) => path)).toEqual([
+    // Removes the mark of a rewritten trigger from a message of SQLite.
+    "src/machines/guard/rollbacks.ts",
     // Hides a secret in a message of Commander.
     "src/tools/cli/exit.ts",
     // Percent-encodes a header.
