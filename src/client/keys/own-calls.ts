@@ -33,19 +33,25 @@ class ReadLog {
 /** Without scopes, all runs of a client share one log. */
 const sharedLogs = new WeakMap<Server, ReadLog>();
 
+/**
+ * How long a function that has thrown after a refusal is still refused. It is limited, because a timer or a queue that the
+ * function has started keeps its context for ever.
+ */
+const stragglersMs = 60_000;
+
 export class OwnCalls implements Scope {
   /** The error of the first write. The run fails with it, even if the function has caught it. */
   refusal: RaftError | undefined;
   readonly #server: Server;
   #log: ReadLog | undefined;
+  #openUntilMs = 0;
 
   constructor(server: Server) {
     this.#server = server;
   }
 
-  /** After a refusal the scope stays open, because other branches of a `Promise.all` may still be about to write. */
   get isOpen(): boolean {
-    return this.#log !== undefined || this.refusal !== undefined;
+    return this.#log !== undefined || Date.now() < this.#openUntilMs;
   }
 
   /** Runs the function, and returns its result and its reads. */
@@ -58,6 +64,10 @@ export class OwnCalls implements Scope {
       const [result, reads] = [await inScope(this, work), [] as Read[]];
       for (let link = start.next; link !== undefined; link = link.next) reads.push(link.read);
       return { result, reads };
+    } catch (error) {
+      // Other branches of a `Promise.all` may still be about to write.
+      if (this.refusal !== undefined) this.#openUntilMs = Date.now() + stragglersMs;
+      throw error;
     } finally {
       this.#log = undefined;
       log.runs -= 1;

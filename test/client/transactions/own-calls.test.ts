@@ -273,6 +273,24 @@ test("after a refusal, the other branches of the function are refused too", asyn
   await expect(late).rejects.toThrow("`tx`");
 });
 
+test.each([
+  ["returned", 10, () => Promise.resolve()],
+  ["thrown", 61_000, () => raft.put("slip", "")],
+])("after a refusal, a timer of a function that has %s writes again", async (name, waitMs, end) => {
+  const flush = () => raft.put(`flushed/${name}`, "1");
+  await inFastTime(async () => {
+    let late: Promise<unknown> | undefined;
+    const work = async (): Promise<void> => {
+      late = later(waitMs).then(flush);
+      await flush().catch(() => {});
+      await end();
+    };
+    await expect(raft.transaction(work)).rejects.toThrow("`tx`");
+    await late;
+  });
+  expect(await raft.getText(`flushed/${name}`)).toBe("1");
+});
+
 test("a function may take leases and locks, and its timers may write after it has returned", async () => {
   const afterwards = Promise.withResolvers<void>();
   let late: Promise<unknown> | undefined;
