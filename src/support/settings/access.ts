@@ -21,10 +21,15 @@ export function readAccessSettings(env: Pick<Env, "RAFT_ACCESS">): AccessSetting
     const isGuard = /^RAFT_/i.test(name) && isObject(table) && Object.hasOwn(table, "createGroupsByUse");
     if (isGuard && table !== given) throw settingError(`vars.${name} is unknown. Use RAFT_ACCESS`);
   }
-  const isOrigin = (text: string): boolean => !text.includes("*") && URL.parse(text)?.origin === text;
   const rules = {
     createGroupsByUse: flag,
     origins: listOf('origins without a path, such as "http://localhost:3000"', isOrigin),
   };
   return { createGroupsByUse: true, origins: [], ...readFields(given, "RAFT_ACCESS", rules) };
+}
+
+/** Apps and extensions have origins such as `capacitor://localhost`, for which `URL.origin` is "null". */
+function isOrigin(text: string): boolean {
+  const url = URL.parse(text);
+  return url !== null && url.host !== "" && !text.includes("*") && text === `${url.protocol}//${url.host}`;
 }

@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { connectTo } from "../../../src/classes/sockets/connect.ts";
 import type { Target } from "../../../src/group/base/target.ts";
+import { readAccessSettings } from "../../../src/support/settings/access.ts";
 
 const [own, listed] = ["https://app.example", "https://www.app.example"];
 const target = { env: { RAFT_ACCESS: { origins: [listed] } } } as Target;
@@ -33,4 +34,9 @@ test.each(["cookie", "cf-access-jwt-assertion"])("only the own and listed origin
   expect(await isAdmitted({ ...signedIn, origin: "https://front.example", "sec-fetch-site": "same-origin" })).toBe(
     true,
   );
+});
+
+test.each(["capacitor://localhost", "chrome-extension://abcdefgh"])("the origin %s can be listed", (origin) => {
+  expect(readAccessSettings({ RAFT_ACCESS: { origins: [origin] } }).origins).toEqual([origin]);
+  expect(() => readAccessSettings({ RAFT_ACCESS: { origins: [`${origin}/`] } })).toThrow("without a path");
 });
