@@ -1,8 +1,8 @@
 /**
- * Handles the calls that the function of a transaction makes through a client, and not through `tx`.
+ * Handles the calls that the function of a transaction or of `update` makes through a client.
  *
- * A write would be repeated with each run, and would stay if the transaction failed, so it is refused. A read is recorded,
- * so that the commit can guard it (`read-guards.ts`).
+ * A write would be repeated with each run, and would stay if the commit failed, so it is refused. A read is recorded, so
+ * that a transaction can guard it (`read-guards.ts`).
  *
  * Without `AsyncLocalStorage`, a call does not show where it comes from. A run then takes all reads that its client makes
  * meanwhile, which can cost a needless conflict, and refuses no write.
@@ -39,15 +39,21 @@ const sharedLogs = new WeakMap<Server, ReadLog>();
  */
 const stragglersMs = 60_000;
 
+/** What a refusal recommends, by the owner of the function. */
+const alternatives = { "a transaction": "`tx` or `collection.in(tx)`", "`update`": "a transaction for several keys" };
+type Owner = keyof typeof alternatives;
+
 export class OwnCalls implements Scope {
   /** The error of the first write. The run fails with it, even if the function has caught it. */
   refusal: RaftError | undefined;
   readonly #server: Server;
+  readonly #owner: Owner;
   #log: ReadLog | undefined;
   #openUntilMs = 0;
 
-  constructor(server: Server) {
+  constructor(server: Server, owner: Owner) {
     this.#server = server;
+    this.#owner = owner;
   }
 
   get isOpen(): boolean {
@@ -79,8 +85,8 @@ export class OwnCalls implements Scope {
     for (const scope of openScopes()) {
       if (!(scope instanceof OwnCalls) || !mayBeSameGroup(scope.#server, server)) continue;
       throw (scope.refusal ??= invalid(
-        "The function of a transaction can't write through the client, because it may run again or fail. " +
-          "Use `tx` or `collection.in(tx)`, or make this call before or after the transaction.",
+        `The function of ${scope.#owner} can't write through the client, because it may run again or fail. ` +
+          `Use ${alternatives[scope.#owner]}, or make this call outside that function.`,
       ));
     }
   }

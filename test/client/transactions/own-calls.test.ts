@@ -1,4 +1,4 @@
-/** Tests the calls that the function of a transaction makes through a client, and those of other code. */
+/** Tests the calls that the function of a transaction or an update makes through a client, and those of other code. */
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
@@ -264,6 +264,27 @@ test.each(Object.entries(slips))("a function that calls %s of a client writes no
     }
   }
   expect(send).not.toHaveBeenCalled();
+});
+
+test.each(Object.entries(slips))("an update whose function calls %s of a client writes nothing", async (_, slip) => {
+  const updates = [
+    (modify: () => Promise<number>) => raft.update("updated/a", modify),
+    (modify: () => Promise<number>) => raft.collection("updated/", z.number()).update("a", modify),
+  ];
+  const send = vi.fn(fetch);
+  const client = connect("http://localhost:8787", { fetch: send });
+  for (const update of updates) {
+    for (const way of [() => slip(client), () => later(1).then(() => slip(client).catch(() => {}))]) {
+      await expect(update(() => way().then(() => 1))).rejects.toThrow(/^invalid_parameter.*function of `update`/);
+    }
+  }
+  expect([send.mock.calls, await raft.get("updated/a")]).toEqual([[], null]);
+});
+
+test("the function of an update may read and lock, and a refusal spares the updates that share its commit", async () => {
+  const add = (work: () => Promise<unknown>) => raft.update<number>("shared", (n = 0) => work().then(() => n + 1));
+  const works = [() => raft.put("slip", ""), () => raft.get("shared"), () => raft.withLock("shared", () => {})];
+  expect(await Promise.allSettled(works.map(add))).toMatchObject([{ status: "rejected" }, { value: 1 }, { value: 2 }]);
 });
 
 test("after a refusal, the other branches of the function are refused too", async () => {

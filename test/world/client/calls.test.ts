@@ -67,7 +67,8 @@ test("a transaction detects a deletion among the most keys that it may read, and
 
 test("endless conflicts end with the timeout or the signal", () =>
   inScene(async (_, raft) => {
-    const change = async (): Promise<number> => (await raft.increment("n")).revision;
+    const elsewhere = AsyncLocalStorage.snapshot();
+    const change = async (): Promise<number> => (await elsewhere(() => raft.increment("n"))).revision;
     await expect(raft.update("n", change, { timeoutMs: 2000 })).rejects.toMatchObject({ code: "timeout" });
     await expect(raft.update("n", fail, { signal: AbortSignal.abort() })).rejects.toMatchObject({
       code: "aborted",

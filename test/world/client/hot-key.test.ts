@@ -1,5 +1,6 @@
 /** Many requests change one key: they share commits within an isolate, take turns across isolates, and may be canceled. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, test } from "vitest";
 import { type RaftBinding, type RaftClient, remove, skip, type Transaction } from "../../../src/client/index.ts";
 import { bindingUrl } from "../../../src/client/transport/http.ts";
@@ -78,12 +79,13 @@ test.each(Object.entries<(raft: RaftClient) => Promise<unknown>>({ ...adders, "t
 test("the turn of a canceled request expires within seconds", () =>
   onStage({}, async (stage) => {
     let runs = 0;
-    const visit = withoutGrace(stage.worker(1)).visit((raft) =>
-      raft.update("hot", async () => {
+    const visit = withoutGrace(stage.worker(1)).visit((raft) => {
+      const elsewhere = AsyncLocalStorage.snapshot();
+      return raft.update("hot", async () => {
         if ((runs += 1) === 3) visit.leave();
-        return (await raft.increment("hot")).revision;
-      }),
-    );
+        return (await elsewhere(() => raft.increment("hot"))).revision;
+      });
+    });
     while ((await stage.other.request((raft) => raft.get("_raft/hot/turn"))) === null);
     expect(await stage.timed(() => stage.other.request(add))).toBeLessThan(5000);
   }));
@@ -165,8 +167,9 @@ test("each update of a shared commit has its own options, result and error", () 
 
 test("after a conflict, no later update of the commit acts on a value that was never stored", () =>
   inScene(async (_, raft) => {
+    const elsewhere = AsyncLocalStorage.snapshot();
     const overtaken = raft.update<number>("hot", async (count = 0) => {
-      if (count === 0) await raft.putJson("hot", 1, { metadata: "theirs" });
+      if (count === 0) await elsewhere(() => raft.putJson("hot", 1, { metadata: "theirs" }));
       return count + 1;
     });
     expect(await Promise.all([overtaken, raft.update("hot", () => skip), add(raft)])).toEqual([2, 2, 3]);

@@ -1,5 +1,6 @@
 /** A transaction or update is whole, can be repeated, and lasts for its timeout. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { describe, expect, test, vi } from "vitest";
 import { type RaftClient, remove, skip, type Transaction } from "../../../src/client/index.ts";
 import { partitionName } from "../../../src/client/base/partition-name.ts";
@@ -171,7 +172,9 @@ test("a transaction without writes may leave a read behind, unless a write follo
 
 test("an update whose function writes its key is told why it conflicts", () =>
   inScene(async (_, raft) => {
-    const modify = async (): Promise<number> => Number((await raft.increment("stock")).value);
+    // As in a browser, the write does not show where it comes from.
+    const unseen = AsyncLocalStorage.snapshot();
+    const modify = async (): Promise<number> => Number((await unseen(() => raft.increment("stock"))).value);
     await expect(raft.update("stock", modify, { timeoutMs: 20_000 })).rejects.toThrow("conflicts with itself");
   }));
 
