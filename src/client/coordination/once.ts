@@ -17,7 +17,7 @@ import { jsonText } from "../base/json.ts";
 import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
 import { pause } from "../base/limit.ts";
 import { failedOutcome, outcomeOf, resultIn } from "./once-outcome.ts";
-import { endOf, contend, refuseNested, type Work } from "./place.ts";
+import { endOf, contend, isNested, untilUnnested, type Work } from "./place.ts";
 import type { Entry, GetOperationResult } from "../base/types.ts";
 import { untilChanged } from "./waiting.ts";
 import { transact } from "../keys/writing.ts";
@@ -41,7 +41,8 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   if (options.ttlMs !== undefined) checkCounts({ ttlMs: options.ttlMs });
   checkNamed(name);
   const [key, endMs, { signal }] = [`${prefixOf(name)}once`, endOf(waitMs), options];
-  refuseNested(api, { kind: "once", name, endMs });
+  const wanted = { kind: "once", name, endMs } as const;
+  if (isNested(api, wanted)) await untilUnnested(api, wanted, signal);
   for (;;) {
     const { results, revision } = await transact(api, { success: [{ get: { key } }] }, { signal });
     const [entry] = (results[0] as GetOperationResult).entries;

@@ -1,11 +1,15 @@
 /** Tests calls for a lock, a leadership, a permit or `once` from work that holds one. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
-import { connect, type RaftClient } from "../../../src/client/index.ts";
+import { expect, test, vi } from "vitest";
+import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
 import { elsewhere } from "../../support/elsewhere.ts";
-import { fetch } from "../transactions/fast-time.ts";
+import { fetch as send, inFastTime, later } from "../transactions/fast-time.ts";
 
+/** The open watch of a holder would keep the fake clock at the real pace. */
+const fetch = vi.fn<Fetch>((url, init) =>
+  url.includes("/watch") ? Promise.reject(new Error("cut")) : send(url, init),
+);
 const clientOf = (group: string): RaftClient => connect("http://localhost:8787", { fetch, group });
 const raft = clientOf("default");
 
@@ -36,14 +40,50 @@ test("nested work runs, unless it would wait for its own caller", async () => {
     const isStuck = chain.some(
       (one) => chain.filter((next) => next.join() === one.join()).length > (one[0] === "permit" ? 2 : 1),
     );
-    expect(await enter(0).catch(String)).toMatch(isStuck ? /invalid_parameter.*its own caller/ : /^done$/);
+    const outcome = await inFastTime(() => enter(0).catch(String));
+    expect(outcome).toMatch(isStuck ? /invalid_parameter.*its own caller/ : /^done$/);
   });
   await fc.assert(law, { seed: 1, numRuns: 40 });
 });
 
-test("a nested call with `waitMs` gets `lock_held` at once", async () => {
-  const nested = raft.withLock("limited", () => raft.withLock("limited", { waitMs: 3_600_000 }, () => {}));
-  await expect(nested).rejects.toMatchObject({ code: "lock_held" });
+test.each(Object.entries(kinds))("a nested %s runs after work that does not await it", async (kind, take) => {
+  const calls: Promise<string>[] = [];
+  const start = (): void => void calls.push(take(raft, `unawaited ${kind}`, work).catch(String));
+  const work = async (): Promise<string> => {
+    if (calls.length < 3) start();
+    await later(1500);
+    return "done";
+  };
+  await inFastTime(async () => {
+    start();
+    for (const call of calls) await call;
+  });
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(["done"]));
+});
+
+test.each([
+  [{}, "invalid_parameter", 2000],
+  [{ waitMs: 3_600_000 }, "lock_held", 2000],
+  [{ waitMs: 300 }, "lock_held", 300],
+  [{ waitMs: 0 }, "lock_held", 0],
+  [{ abortMs: 500 }, "aborted", 500],
+])("an awaited nested call with %j sends nothing, and gets %s after %i ms", async (given, code, afterMs) => {
+  const { abortMs, ...options } = given as { abortMs?: number; waitMs?: number };
+  const name = `limited ${afterMs} ${code}`;
+  for (const method of ["withLock", "once"] as const) {
+    const take = (more: object, work: () => unknown): Promise<unknown> =>
+      method === "once" ? raft.once(name, more, work) : raft.withLock(name, more, work);
+    const work = async (): Promise<void> => {
+      const [startMs, end] = [Date.now(), new AbortController()];
+      if (abortMs !== undefined) setTimeout(() => end.abort(), abortMs);
+      fetch.mockClear();
+      const nested = take({ ...options, signal: end.signal }, () => {});
+      await expect(nested).rejects.toMatchObject({ code, ambiguous: false });
+      expect(Date.now() - startMs).toBe(afterMs);
+      expect(fetch.mock.calls.filter(([url]) => !url.includes("/watch"))).toEqual([]);
+    };
+    await inFastTime(() => take({}, work));
+  }
 });
 
 test("other code asks for the lock as usual, and so does work that has released it or returned", async () => {
