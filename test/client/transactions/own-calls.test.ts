@@ -1,5 +1,6 @@
 /** Tests the calls that the function of a transaction or an update makes through a client, and those of other code. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
@@ -324,6 +325,27 @@ test("a function may take leases and locks, and its timers may write after it ha
   afterwards.resolve();
   await late;
   expect([await raft.getText("session"), await raft.getText("log")]).toEqual(["Ada", ""]);
+});
+
+test.each([
+  ["a transaction", (work: () => Promise<void>) => raft.transaction(work), () => raft.put("job", "")],
+  [
+    "a lock",
+    (work: () => Promise<void>) => raft.withLock("job", work),
+    () => raft.withLock("job", { waitMs: 0 }, () => {}),
+  ],
+])("a queue that %s starts is its own, unless it starts through a snapshot from outside", async (_, enclose, job) => {
+  const outside = AsyncLocalStorage.snapshot();
+  const isOwn = async (start: typeof outside): Promise<boolean> => {
+    let outcome = "";
+    const drain = () =>
+      later(1)
+        .then<unknown>(job)
+        .then(() => "done", String);
+    await enclose(async () => void (outcome = await start(drain))).catch(() => {});
+    return /through the client|its own caller/.test(outcome);
+  };
+  expect([await isOwn((run, ...values) => run(...values)), await isOwn(outside)]).toEqual([true, false]);
 });
 
 test("with `stream`, a write of other code is sent although it waits behind a read of the function", async () => {
