@@ -5,6 +5,8 @@
  * address.
  */
 const ownSites: ReadonlySet<string> = new Set(["same-origin", "none"]);
+/** A port serves one scheme, and no page can be forged on the way to a loopback address. */
+const localServer = /^(?:localhost|127\.0\.0\.1|\[::1\]):\d+$/;
 
 /**
  * Whether a page of another origin has caused the request, and `RAFT_ACCESS.origins` does not list that origin. A page can
@@ -15,6 +17,17 @@ const ownSites: ReadonlySet<string> = new Set(["same-origin", "none"]);
  */
 export function isFromOtherOrigin({ headers, url }: Request, listed: () => readonly string[]): boolean {
   const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
-  if (site === null ? origin === null || origin === new URL(url).origin : ownSites.has(site)) return false;
+  if (site === null ? origin === null || isOwnOrigin(origin, headers, new URL(url)) : ownSites.has(site)) return false;
   return origin === null || !listed().includes(origin);
+}
+
+/**
+ * A Worker may have rewritten the URL, or a proxy may have ended TLS. `Host` then still names the site, but its scheme is
+ * unknown. The site is taken to be https, because an http page of the same host can be forged in transit.
+ */
+function isOwnOrigin(origin: string, headers: Headers, url: URL): boolean {
+  const host = headers.get("host") ?? url.host;
+  if (origin === `https://${host}`) return true;
+  if (origin.startsWith("http:") && headers.get("x-forwarded-proto") === "https") return false;
+  return origin === url.origin || (origin === `http://${host}` && localServer.test(host));
 }
