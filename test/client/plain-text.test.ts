@@ -45,6 +45,7 @@ test.each([
   "http://localhost:8787",
   "http://store:8787",
   "http://host.docker.internal",
+  "http://store.flycast",
   "http://etcd.default.svc",
   "http://etcd.default.svc.cluster.local.",
   "http://etcd-0.etcd-headless:2379",

@@ -4,10 +4,10 @@ import { invalid, isLoopback, warn } from "./arguments.ts";
 
 /**
  * Names without a dot, and those below a top-level domain that the public DNS does not have: the reserved ones (RFC 6761,
- * RFC 6762, RFC 8375 and ICANN's `.internal`), and those of routers, Kubernetes, Consul and Docker.
+ * RFC 6762, RFC 8375 and ICANN's `.internal`), and those of routers, Kubernetes, Consul, Docker and Fly.io.
  */
 const privateName =
-  /^[^.]+$|\.(?:localhost|test|example|invalid|local|home\.arpa|internal|localdomain|lan|home|corp|intranet|private|svc|default|etcd|consul|docker)$/;
+  /^[^.]+$|\.(?:localhost|test|example|invalid|local|home\.arpa|internal|localdomain|lan|home|corp|intranet|private|svc|default|etcd|consul|docker|flycast)$/;
 /** Only an internationalized top-level domain has a hyphen or a digit. Kubernetes has names such as `etcd-0.etcd-peers`. */
 const serviceName = /\.(?!xn--)[a-z]+[\d-][^.]*$/;
 /** RFC 1918, link-local addresses, and the shared ones of RFC 6598, which Tailscale uses. */
