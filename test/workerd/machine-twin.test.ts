@@ -157,7 +157,8 @@ test("an allocation above SQLite's limit fails one call, and ends an instance on
     expect(await call(scriptOf(`SELECT ${at}, * FROM large`))).toEqual(failed("SQLITE_NOMEM"));
     expect(await apply(scriptOf("SELECT v FROM one"))).toEqual([[[{ v: 1 }], null]]);
     await group.converged();
-    expect(restarts() - before).toBeLessThanOrEqual(group.ids.length);
+    // A node that meets the command in a batch learns which one it is only at its second restart.
+    expect(restarts() - before).toBeLessThanOrEqual((call === query ? 1 : 2) * group.ids.length);
   }
 });
 
