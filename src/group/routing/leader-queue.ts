@@ -36,7 +36,7 @@ export type Turn = "now" | number | "late" | "full" | "shed";
 const firstLimit = 1000;
 /** A limit below 1 is the share of the time in which one call is open. It lets a leader serve more isolates than calls. */
 const minLimit = 1 / 16;
-/** Slow answers are no evidence of a queue unless calls wait here, or this many are open. */
+/** Silence is no evidence of a queue unless this many calls are open. */
 const minCrowd = 3;
 /** If an answer takes this much longer than the quickest, a queue is building up, and the limit begins to apply. */
 const queuedMs = 400;
@@ -128,13 +128,15 @@ export class LeaderQueue {
     const nowMs = Date.now();
     const tookMs = nowMs - place.sentMs;
     const crowd = Math.max(this.open.size, place.crowd);
-    const isCrowded = this.waiting.length > 0 || crowd >= minCrowd;
+    const isCrowded = this.waiting.length > 0 || crowd > 1;
     this.open.delete(place);
     this.answeredAtMs = nowMs;
     if (this.waiting.length > 0) this.loadedAtMs = nowMs;
     this.roundMs = Math.min(tookMs, this.lateMs);
     this.quickestMs = Math.min(this.quickestMs, tookMs);
-    if (isCrowded && this.limit >= firstLimit && tookMs > this.quickestMs + queuedMs) this.hold(crowd);
+    // So few calls build no queue, so it is that of many isolates. Even a few calls of each would outlast an attempt.
+    const held = crowd < callsOfRequest ? 1 : crowd;
+    if (isCrowded && this.limit >= firstLimit && tookMs > this.quickestMs + queuedMs) this.hold(held);
     if (tookMs < this.lateMs) {
       this.judgedMs = Math.max(this.judgedMs, place.sentMs);
       this.cuts = 0;

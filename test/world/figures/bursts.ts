@@ -17,7 +17,7 @@ function burst(door: Door, count: number, isolates: number): Figure {
   };
 }
 
-/** The threads are four times as slow, which saves calls. Bundles raise the capacity, so these doors have none. */
+/** A write takes 7 ms, which saves calls. The bundles of the client raise the capacity a little. */
 function overload(door: Door, isolates: number): Figure {
   const durationMs = 60_000;
   return {
@@ -25,7 +25,7 @@ function overload(door: Door, isolates: number): Figure {
     unit: "a second",
     isLong: true,
     measure: () =>
-      inRush({ seed: 1, door, isolates, requestMs: 4, writeMs: 4 }, async (rush) => {
+      inRush({ seed: 1, door, isolates, writeMs: 7 }, async (rush) => {
         const { capacity, elections } = rush;
         const before = await Promise.all(await rush.offer(capacity / 4, 3000));
         const endMs = rush.nowMs + durationMs;
@@ -46,7 +46,7 @@ export const figures: readonly Figure[] = [
   ...(Object.keys(doors) as Door[]).flatMap((door) =>
     [500, 5000].flatMap((count) => [1, 100].map((isolates) => burst(door, count, isolates))),
   ),
-  ...(["plain object", "stubs", "raftGroup", "HTTP"] as const).flatMap((door) =>
-    [1, 25].map((isolates) => overload(door, isolates)),
+  ...(["plain object", "stubs", "raftGroup", "HTTP", "client"] as const).flatMap((door) =>
+    [1, 100].map((isolates) => overload(door, isolates)),
   ),
 ];

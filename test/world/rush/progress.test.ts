@@ -38,23 +38,28 @@ test.each(bursts)("a %s serves bursts that its rate allows, and a hurried call a
 });
 
 const overloaded: Door[] = isLong ? ["stubs", "raftGroup", "raftGroup with ctx", "HTTP", "client"] : ["raftGroup"];
+const overloads = overloaded.map((door) => ({ door, isolates: 4, requestMs: 10, writeMs: 20 }));
+// Each of these isolates has too few calls to notice the load by itself.
+overloads.push({ door: "stubs", isolates: 100, requestMs: 1, writeMs: 7 });
 
-test.each(overloaded)("three times the capacity through %s costs no throughput, and leaves no trace", (door) =>
-  inRush({ seed: 1, door, isolates: 4, requestMs: 10, writeMs: 20 }, async (rush) => {
-    const { capacity, elections } = rush;
-    const durationMs = isLong ? 60_000 : 25_000;
-    const before = await Promise.all(await rush.offer(capacity / 4, 3000));
-    const endMs = rush.nowMs + durationMs;
-    const offered = await rush.offer(3 * capacity, durationMs);
-    await rush.sleep(5000);
-    const after = await Promise.all(await rush.offer(capacity / 4, 3000));
-    const purchases = await Promise.all(offered);
-    const served = purchases.filter((one) => one.code === "served" && one.endMs <= endMs);
-    expect(served.length / (durationMs / 1000) / capacity).toBeGreaterThan(0.9);
-    expect(rush.elections).toBe(elections);
-    expect(medianMs(after)).toBeLessThan(1.25 * medianMs(before));
-    await expectEffects(rush, purchases);
-  }),
+test.each(overloads)(
+  "three times the capacity through $door from $isolates isolates costs no throughput, and leaves no trace",
+  (settings) =>
+    inRush({ seed: 1, ...settings }, async (rush) => {
+      const { capacity, elections } = rush;
+      const durationMs = isLong ? 60_000 : 25_000;
+      const before = await Promise.all(await rush.offer(capacity / 4, 3000));
+      const endMs = rush.nowMs + durationMs;
+      const offered = await rush.offer(3 * capacity, durationMs);
+      await rush.sleep(5000);
+      const after = await Promise.all(await rush.offer(capacity / 4, 3000));
+      const purchases = await Promise.all(offered);
+      const served = purchases.filter((one) => one.code === "served" && one.endMs <= endMs);
+      expect(served.length / (durationMs / 1000) / capacity).toBeGreaterThan(0.9);
+      expect(rush.elections).toBe(elections);
+      expect(medianMs(after)).toBeLessThan(1.25 * medianMs(before));
+      await expectEffects(rush, purchases);
+    }),
 );
 
 test("calls that wait in a stub end at their timeout, and never start after it", () =>
