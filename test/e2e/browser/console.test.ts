@@ -404,7 +404,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.evaluate(`location.hash = "#/cluster"`);
     await page.getByRole("heading", { name: "Nodes" }).waitFor();
     await page.evaluate(`location.hash = "#/tokens"`);
-    await page.getByText("Your token may read the keys that begin with shop/.").waitFor();
+    await page.getByText("Your token may read the keys that begin with shop/ in default.").waitFor();
     expect(await page.getByRole("alert").count()).toBe(0);
     await page.close();
   });

@@ -46,7 +46,7 @@ function codeOf(kind: Kind, release: Release): NodeClass {
     if (release === "failing migration" || release === "failing setup") sql.exec("ALTER TABLE orderz ADD COLUMN fee");
     const place = (index: number, text: string): Uint8Array => {
       if (text === "invalid") throw new Error("This order is invalid.");
-      if (text === "poison" && release === "failing apply") throw new Error("This order is poisoned.");
+      if (text === "poison" && release === "failing apply") sql.exec("SELECT 'poison'");
       sql.exec("INSERT INTO orders VALUES (?, ?)", index, text);
       return encode("");
     };

@@ -205,7 +205,13 @@ test.for(["a skip", "a deploy"])(
       await books.place("acme");
       const leader = `acme/${books.leader("acme")}`;
       const followers = ids.map((id) => `acme/${id}`).filter((name) => name !== leader);
-      for (const name of followers) Object.assign(books.object(name), { onAbort: () => books.object(name).crash() });
+      // An exception of `apply` itself would be the command's result.
+      const onStatement = (text: string): void => {
+        if (text === "SELECT 'poison'") throw new Error("This order is poisoned: SQLITE_IOERR");
+      };
+      for (const object of followers.map((name) => books.object(name))) {
+        Object.assign(object, { onStatement, onAbort: () => object.crash() });
+      }
       books.release("failing apply", followers);
       expect(await books.place("acme", "poison")).toBe(true);
       if (remedy === "a skip") books.stop(leader);
