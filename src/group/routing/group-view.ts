@@ -318,6 +318,10 @@ export class GroupView {
     return this.queues.writes?.isBusy === true || this.queues.reads?.isBusy === true;
   }
 
+  get isShedding(): boolean {
+    return this.queues.writes?.isShedding === true || this.queues.reads?.isShedding === true;
+  }
+
   get isCrowded(): boolean {
     return this.queues.writes?.isCrowded === true || this.queues.reads?.isCrowded === true;
   }

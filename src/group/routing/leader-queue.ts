@@ -99,6 +99,11 @@ export class LeaderQueue {
     return nowMs - this.crowdedAtMs <= calmMs && nowMs - this.answeredAtMs < maxAttemptMs;
   }
 
+  /** Whether calls have missed their turn and others still wait, although the leader answers. */
+  get isShedding(): boolean {
+    return this.missedTimeoutMs > 0 && this.waiting.length > 0 && this.isBusy;
+  }
+
   /** Whether the leader may be silent because the platform has queued many calls. */
   get isCrowded(): boolean {
     return this.open.size >= minCrowd || Date.now() - this.crowdedAtMs <= lastingMs;

@@ -275,7 +275,8 @@ export class NodeClient {
     const node = view.node(member.id);
     const admitted = node.window?.sent ?? 0;
     recordSignal(node, "called", startMs, startMs);
-    const attempt = await this.send(member, this.withReception(call, node, startMs));
+    const marked = member.id === view.leader && view.isShedding ? { ...call, isShedding: true } : call;
+    const attempt = await this.send(member, this.withReception(marked, node, startMs));
     if ("position" in attempt) node.window?.responded(admitted);
     if ("position" in attempt && mayBeBlocked(call)) this.backlog.answered(call.group, startMs);
     if (attempt.kind === "answer" && attempt.nominee !== undefined) this.probe(call, member, attempt.nominee);

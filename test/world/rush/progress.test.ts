@@ -40,7 +40,7 @@ test.each(bursts)("a %s serves bursts that its rate allows, and a hurried call a
 const overloaded: Door[] = isLong ? ["stubs", "raftGroup", "raftGroup with ctx", "HTTP", "client"] : ["raftGroup"];
 const overloads = overloaded.map((door) => ({ door, isolates: 4, requestMs: 10, writeMs: 20 }));
 // Each of these isolates has too few calls to notice the load by itself.
-overloads.push({ door: "stubs", isolates: 100, requestMs: 1, writeMs: 7 });
+overloads.push({ door: "stubs", isolates: 40, requestMs: 2, writeMs: 18 });
 
 test.each(overloads)(
   "three times the capacity through $door from $isolates isolates costs no throughput, and leaves no trace",

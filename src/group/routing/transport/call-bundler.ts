@@ -210,11 +210,22 @@ export function isBundled(call: Omit<NodeCall, "rate">): boolean {
 /** Settles each call with its answer. Returns the outcome of those without one. */
 async function sendBundle(
   member: MemberSpecification,
-  { env, group, path, timeoutMs, from = null, isUnheard = false, isLossy = false, keepAlive, machine }: NodeCall,
+  {
+    env,
+    group,
+    path,
+    timeoutMs,
+    from = null,
+    isUnheard = false,
+    isLossy = false,
+    isShedding = false,
+    keepAlive,
+    machine,
+  }: NodeCall,
   calls: readonly WaitingCall[],
   signal: AbortSignal,
 ): Promise<CallResult> {
-  const caller = { from, isUnheard, isLossy, keepAlive, machine };
+  const caller = { from, isUnheard, isLossy, isShedding, keepAlive, machine };
   const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, ...caller };
   const deadline = new Deadline(timeoutMs);
   /** That of the answer which is arriving. */

@@ -128,6 +128,8 @@ export interface NodeCall {
   readonly ifExists?: boolean;
   /** See `internalHeader.lossy`. */
   readonly isLossy?: boolean;
+  /** See `internalHeader.shedding`. */
+  readonly isShedding?: boolean;
   /** See `Target.hasFewCalls`. */
   readonly hasFewCalls?: boolean | undefined;
   /** See `internalHeader.inquiry`. */

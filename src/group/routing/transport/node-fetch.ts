@@ -105,6 +105,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.mayGiveWay === true) all[internalHeader.inquiry] = "1";
   if (call.ifExists === true) all[internalHeader.ifExists] = "1";
   if (call.isLossy === true) all[internalHeader.lossy] = "1";
+  if (call.isShedding === true) all[internalHeader.shedding] = "1";
   if (call.keepAlive !== undefined) all[internalHeader.probes] = "1";
   if (call.endorsed !== undefined) all[internalHeader.endorsed] = call.endorsed;
   if (call.tolerated !== undefined) all[internalHeader.tolerated] = call.tolerated;
