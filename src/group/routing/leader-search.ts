@@ -237,6 +237,12 @@ export class LeaderSearch implements Route<Answer> {
   private pauseInQueue({ id }: MemberSpecification): number {
     const { loop } = this;
     const { call, target, state } = loop;
+    // Such a caller's attempts never reach the leader, and would take the places of those that do.
+    if (loop.view.blocked.find(target) !== undefined) {
+      this.leaveQueue();
+      this.queued = undefined;
+      return 0;
+    }
     const { queue, place } = (this.queued ??= {
       queue: loop.view.queueOf(call.path),
       place: {
