@@ -153,9 +153,10 @@ const ways: Record<string, (env: Loose, order: Order) => Promise<unknown>> = {
   async open(env, order) {
     await stubOf(env, order).add();
     const [stub, canceled] = [stubOf(env, order, { timeoutMs }), Promise.withResolvers<void>()];
-    const calls = [openCalls[order.method]!(stub, canceled.resolve).catch(String), stub.add()];
+    const first = openCalls[order.method]!(stub, canceled.resolve).catch(String);
     await canceled.promise;
-    return await Promise.all(calls);
+    // A call that began with the first one would have no time left.
+    return await Promise.all([first, stub.add()]);
   },
   async methodAsValue(env, order) {
     const stub = stubOf(env, order);
