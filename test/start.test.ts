@@ -119,14 +119,20 @@ test("the app adds one route for each path, whatever its methods", () => {
 });
 
 // Its first use makes workerd load 390 kB of Node's modules. Replicated classes need one of those.
-test("the store reads `process` only in the vitest plugin", async () => {
-  const { paths } = await bundle(`${usesBinding} export { createApp, raftGroup, scheduled } from "durable-raft";`);
+test("the store reads `process` only in the vitest plugin, and for a transaction or a lock of the client", async () => {
+  const { paths, script } = await bundle(
+    `${usesBinding} export { createApp, raftGroup, scheduled } from "durable-raft";`,
+  );
   // Bundlers replace `process.env.NODE_ENV`.
   const readsProcess = (path: string): boolean =>
     /^(?! *(?:\/?\*|\/\/)).*(?:\bprocess\??\.(?!env\.NODE_ENV)\w|\{ process\b)/m.test(
       readFileSync(join(projectPath, path), "utf8"),
     );
-  expect(paths.filter((path) => path !== "<stdin>" && readsProcess(path))).toEqual(["src/node/metrics/log-lines.ts"]);
+  expect(paths.filter((path) => path !== "<stdin>" && readsProcess(path))).toEqual([
+    "src/support/platform/node-compat.ts",
+    "src/node/metrics/log-lines.ts",
+  ]);
+  expect(script).not.toMatch(/^(?:var|const) \w+ = (?:\/\*.*\*\/ )?findAsyncHooks\(/m);
 });
 
 // For the stack trace of such an error, V8 parses the whole script again (workerd 1.20261217).

@@ -4,7 +4,7 @@
  * That needs `AsyncLocalStorage`. Browsers and Workers without Node.js compatibility lack it, so a call has no scopes there.
  */
 
-import { type AsyncStorage, asyncHooks } from "../../support/platform/node-compat.ts";
+import { type AsyncStorage, findAsyncHooks } from "../../support/platform/node-compat.ts";
 
 /** What a function runs for. Timers and sockets that it has started keep their context, so a scope says when it has ended. */
 export interface Scope {
@@ -16,13 +16,14 @@ let storage: AsyncStorage<readonly Scope[]> | undefined;
 
 /** A bundler's substitute for `process` may return an empty module. */
 export function hasScopes(): boolean {
-  return asyncHooks?.AsyncLocalStorage !== undefined;
+  return findAsyncHooks()?.AsyncLocalStorage !== undefined;
 }
 
 /** All code that follows from `work` is in this scope, and in the present ones. */
 export function inScope<Result>(scope: Scope, work: () => Result): Result {
-  if (asyncHooks === undefined || !hasScopes()) return work();
-  storage ??= new asyncHooks.AsyncLocalStorage();
+  const Storage = findAsyncHooks()?.AsyncLocalStorage;
+  if (Storage === undefined) return work();
+  storage ??= new Storage();
   return storage.run([...openScopes(), scope], work);
 }
 

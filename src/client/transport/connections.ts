@@ -14,7 +14,7 @@ interface Dispatcher {
 }
 
 interface NodeGlobals {
-  readonly process?: { readonly versions?: { readonly undici?: string } };
+  readonly navigator?: { readonly userAgent?: string };
   readonly [dispatcher: symbol]: Dispatcher | undefined;
 }
 
@@ -33,7 +33,7 @@ const maxPools = 32;
 
 const globals = globalThis as unknown as NodeGlobals;
 /** Older versions use HTTP/1.1, and other dispatchers. */
-const hasHttp2 = Number.parseInt(globals.process?.versions?.undici ?? "", 10) >= 8;
+const hasHttp2 = Number(/^Node\.js\/(\d+)/.exec(globals.navigator?.userAgent ?? "")?.[1]) >= 26;
 /** By origin. */
 const pools = new Map<string, Pool>();
 

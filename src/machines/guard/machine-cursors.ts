@@ -16,7 +16,6 @@ interface Scope {
 
 /** A node does not tell a read that it has given it up. So a waiting scope ends after this many other calls. */
 const maxWaitedCalls = 10_000;
-const undo = new Error("undo");
 
 export class MachineCursors {
   private readonly storage: Pick<DurableObjectStorage, "sql" | "transactionSync">;
@@ -97,6 +96,7 @@ export class MachineCursors {
 
   /** For `OpenCursors`. */
   undone(work: () => unknown): void {
+    const undo = new Error("undo");
     try {
       this.storage.transactionSync(() => {
         work();

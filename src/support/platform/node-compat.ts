@@ -17,4 +17,9 @@ interface NodeGlobals {
 }
 
 /** Undefined in browsers, and without Node.js compatibility. An `import` would keep a Worker with `no_nodejs_compat` from starting. */
-export const asyncHooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
+export function findAsyncHooks(): { AsyncLocalStorage: AsyncStorageClass } | undefined {
+  return (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
+}
+
+/** Only for replicated classes. The first use of `process` slows the start of a Worker, so other bundles drop this. */
+export const asyncHooks = /* @__PURE__ */ findAsyncHooks();
