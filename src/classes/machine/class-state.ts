@@ -10,7 +10,7 @@
 import { numbersPerMs } from "../../node/protocol/membership.ts";
 import type { NextEntry } from "../../node/contract/preparation.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import type { DeferredCall } from "../sandbox/deferred-calls.ts";
+import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
 import { rulesBefore } from "../earlier-releases/earlier-rules.ts";
 import { dropErasedTables, dropTables, erasedMark, keepLaterWrites } from "./erasure.ts";
 import { highestVersion } from "./highest-version.ts";
@@ -23,6 +23,7 @@ import { namesPartTable } from "./part-tables.ts";
 import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "../earlier-releases/earlier-values.ts";
 import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "../earlier-releases/leftovers.ts";
 import { type Change, maxChangeBytes } from "../tables/recorder.ts";
+import { type History, isLong } from "../tables/row-capture.ts";
 import { isStorageFailure } from "../base/replicated-class.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { MustAwait, type Steps, undone } from "../base/steps.ts";
@@ -53,6 +54,16 @@ const goneBackMark = "gone back";
 
 /** Followed by the number of the last restore that has replaced the tables. */
 const redefinedMark = "redefined ";
+
+/** How far the steps of a migration have come. */
+interface Progress {
+  /** The version from which the last step began. */
+  from: number;
+  /** Whether the log may get the outcome of a long history in its place. */
+  mayCondense: boolean;
+  /** Set when the steps begin, if that applies to them. */
+  history: History | null;
+}
 
 export class ClassState {
   /** The time of the last call. */
@@ -221,7 +232,8 @@ export class ClassState {
     object.instances.drop("restore");
     object.instances.isAhead = true;
     try {
-      const changes = yield* this.rehearsed(this.replaceTables(redefinition, next));
+      const progress = { from: 0, mayCondense: true, history: null };
+      const changes = yield* this.rehearsed(progress, () => this.replaceTables(redefinition, next, progress));
       this.version = version;
       [this.hasLeftovers, this.isErased] = [false, false];
       this.write();
@@ -275,24 +287,49 @@ export class ClassState {
 
   private repeat(changes: readonly Change[]): void {
     if (changes.some(namesPartTable)) this.host.partTables.create();
-    this.host.capture.repeatMigration(changes);
+    this.host.capture.repeatMigration(changes, true);
   }
 
   /** Takes the steps, undoes them, and repeats their changes as the other nodes will. */
-  private *rehearsed(steps: Steps<readonly Change[]>): Steps<readonly Change[]> {
-    const { sql, capture, runner } = this.host;
-    const changes = yield* undone(steps);
-    runner.attempt(() => {
-      this.repeat(changes);
-      requireCopies(sql, capture, runner, rehearseSnapshot);
-    });
-    return changes;
+  private *rehearsed(progress: Progress, steps: () => Steps<readonly Change[]>): Steps<readonly Change[]> {
+    const [{ sql, capture, runner }, { length }] = [this.host, this.methods.deferred];
+    try {
+      const changes = yield* undone(steps());
+      runner.attempt(() => {
+        this.repeat(changes);
+        requireCopies(sql, capture, runner, rehearseSnapshot);
+      });
+      return changes;
+    } catch (error) {
+      if (!isLong(progress.history) || isStorageFailure(error) || error instanceof MustAwait) throw error;
+      // The history itself may fit into the log, or fail with an error that names the remedy.
+      dropCalls(this.methods.deferred.splice(length));
+      [progress.mayCondense, progress.history] = [false, null];
+      return yield* this.rehearsed(progress, steps);
+    }
+  }
+
+  private *takeSteps(first: number, to: number, clusterMs: number, progress: Progress): Steps<void> {
+    const { capture, recorder } = this.host;
+    const isEmpty = progress.mayCondense && capture.watch().entries.length === 0;
+    if (isEmpty) progress.history = { from: recorder.length, changes: new Set(), definitions: 0 };
+    capture.history = progress.history;
+    try {
+      for (let from = first; from < to; from += 1) {
+        progress.from = from;
+        yield* this.methods.migrate(from, { ...this.now(), clusterMs });
+        if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
+      }
+    } finally {
+      capture.history = null;
+    }
+    if (progress.history !== null && isLong(progress.history)) capture.condense(progress.history);
   }
 
   private *prepare(to: number, next: NextEntry, isBlank: boolean): Steps<MigrationRecord | null> {
-    const progress = { from: this.version };
+    const progress = { from: this.version, mayCondense: true, history: null };
     try {
-      const changes = yield* this.rehearsed(this.change(progress, to, next, isBlank));
+      const changes = yield* this.rehearsed(progress, () => this.change(to, next, isBlank, progress));
       return { kind: "migration", version: to, changes };
     } catch (error) {
       if (isStorageFailure(error) || error instanceof MustAwait) throw error;
@@ -305,6 +342,7 @@ export class ClassState {
   private *replaceTables(
     { copy, version, schema, needsHold, identity, name }: Redefinition,
     { timeMs: clusterMs }: NextEntry,
+    progress: Progress,
   ): Steps<readonly Change[]> {
     const { sql, recorder, capture, partTables, parts } = this.host;
     const [changes, recorded, moment] = [recorder.begin(), recorder.watch(sql), { ...this.now(), clusterMs }];
@@ -324,13 +362,10 @@ export class ClassState {
       for (const mark of [erasedMark, blankMark, goneBackMark, redefinedMark, "journal "]) deleteMarks(recorded, mark);
       writeMark(recorded, redefinedMark + String(copy), 1);
       if (schema !== undefined) yield* this.methods.define(schema, moment);
-      const steps = schema === undefined ? version : 0;
-      for (let from = 0; from < steps; from += 1) {
-        try {
-          yield* this.methods.migrate(from, { ...this.now(), clusterMs });
-        } catch (error) {
-          throw isStorageFailure(error) || error instanceof MustAwait ? error : stepFailure(from, error);
-        }
+      try {
+        if (schema === undefined) yield* this.takeSteps(0, version, clusterMs, progress);
+      } catch (error) {
+        throw isStorageFailure(error) || error instanceof MustAwait ? error : stepFailure(progress.from, error);
       }
       requireContent(capture.watch());
       markMigrated(recorded, capture.watch());
@@ -341,10 +376,10 @@ export class ClassState {
   }
 
   private *change(
-    progress: { from: number },
     to: number,
     { index, timeMs: clusterMs }: NextEntry,
     isBlank: boolean,
+    progress: Progress,
   ): Steps<readonly Change[]> {
     const { sql, recorder } = this.host;
     const changes = recorder.begin();
@@ -357,12 +392,7 @@ export class ClassState {
       // Older code could not bring the tables back to their version.
       const beginsAgain = this.isErased && !this.isAhead && dropErasedTables(this.host);
       const restoreLaterWrites = beginsAgain ? keepLaterWrites(this.host, { ...this.now(), clusterMs }) : null;
-      if (beginsAgain) progress.from = 0;
-      for (let { from } = progress; from < to; from += 1) {
-        progress.from = from;
-        yield* this.methods.migrate(from, { ...this.now(), clusterMs });
-        if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
-      }
+      yield* this.takeSteps(beginsAgain ? 0 : this.version, to, clusterMs, progress);
       restoreLaterWrites?.();
       if (isNew && isBlank) writeMark(recorder.watch(sql), blankMark, 1);
       requireContent(this.host.capture.watch());

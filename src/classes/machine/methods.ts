@@ -15,7 +15,7 @@ import { isHalfRestored, isVacant, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
 import { runAs } from "../sandbox/late-code.ts";
-import { countOrphans, refuseNewOrphans } from "../../support/sql/orphans.ts";
+import { countOrphans, noOrphans, refuseNewOrphans } from "../../support/sql/orphans.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { namesPartTable } from "./part-tables.ts";
 import type { Clock, CommandContext } from "../base/parts.ts";
@@ -234,16 +234,11 @@ export class Methods {
   private *changeTables(options: RunOptions): Steps<DeferredCall[]> {
     const [{ sql }, { recorder }] = [options, this.host];
     const { length } = recorder;
-    const children = this.host.capture.watch().tables.filter(({ parents }) => parents.length > 0);
-    const orphans = countOrphans(
-      this.host.sql,
-      children.map(({ name }) => name),
-    );
     this.host.sql.forget();
     try {
       yield* this.invoke("", new Run(this.host, options), []);
       this.host.sql.throwIfAny();
-      refuseNewOrphans(orphans, sql.orphans);
+      refuseNewOrphans(sql.orphansBefore ?? noOrphans, sql.orphans);
       // An async migrator whose promise was dropped fails without a word, and undoes all its work.
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
       return sql.deferred;

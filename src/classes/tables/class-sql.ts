@@ -79,7 +79,7 @@ export interface ConnectionState {
  * The fields that are not readonly collect what has happened. The caller reads them afterwards to decide whether to
  * keep the changes, to rehearse them, or to run the code again.
  *
- * - `changes` sets the limit. With `nothing`, every write is refused. With `rows`, only a wrapped class may change
+ * - `changes` sets the limit. With `nothing`, every write is refused. With `rows`, only `mayDefine` allows
  *   definitions. With `tables`, the code is a migration and may change both.
  * - Every write and every definition of the class runs through `capture`. The record is complete only when `finish` has
  *   returned.
@@ -96,7 +96,9 @@ export class ClassSql implements Sql {
   hasRefusedWrite = false;
   /** Whether the code has called `deleteAll`, which leaves the tables empty until the next command. */
   hasErased = false;
-  /** Whether a call of a wrapped class has run a definition. From then on it follows the rules of a migration. */
+  /** Whether code that is no migration may run definitions, as that of a wrapped class and some setups may. */
+  mayDefine: boolean;
+  /** Whether such code has run a definition. From then on it follows the rules of a migration. */
   hasDefined = false;
   /** Whether the code has run a definition after `deleteAll`, as a migrator does that begins again. */
   hasRedefined = false;
@@ -117,6 +119,8 @@ export class ClassSql implements Sql {
    * than before.
    */
   orphans = noOrphans;
+  /** In a migration, those rows before its code could add any. Null until its first change. */
+  orphansBefore: Orphans | null = null;
   /** The tables that the code may have changed, when it has returned. */
   changed: readonly WatchedTable[] = [];
   private hasWritten = false;
@@ -135,7 +139,6 @@ export class ClassSql implements Sql {
   private readonly sql: Sql;
   private readonly capture: RowCapture;
   private readonly isWrapped: boolean;
-  private readonly mayDefine: boolean;
   private readonly changes: Scope["changes"];
 
   constructor({ sql, capture, runner, object }: SqlHost, changes: Scope["changes"]) {
@@ -277,7 +280,8 @@ export class ClassSql implements Sql {
     if (this.inexact !== null) refuseInexactSearches(this.sql, this.inexact);
     const migrates = this.changes === "tables" || this.hasDefined;
     this.changed = [...new Set([...this.changed, ...this.capture.record(!migrates)])];
-    this.orphans = this.findOrphans(migrates ? this.capture.watch().tables : this.changed);
+    const isUnchecked = this.pragmas.hasIgnoredKeys || (this.changes === "tables" && this.orphansBefore === null);
+    this.orphans = isUnchecked ? noOrphans : this.findOrphans(migrates ? null : this.changed);
   }
 
   refuseWrite(): never {
@@ -333,7 +337,8 @@ export class ClassSql implements Sql {
     if (kind === "upkeep" || (kind === "pragma" && tokens.some(({ value }) => value === "optimize"))) {
       return new ReadCursor(open("SELECT 1 WHERE 0"));
     }
-    if (kind === "pragma") return new ReadCursor(open(this.pragmas.take(statement)));
+    if (kind === "pragma") return new ReadCursor(open(this.takePragma(statement)));
+    if (changes === "tables") this.orphansBefore ??= this.findOrphans(null);
     if (kind === "define") {
       if (this.mayDefine) {
         if (this.isDefined(statement)) return new ReadCursor(open("SELECT 1 WHERE 0"));
@@ -379,6 +384,17 @@ export class ClassSql implements Sql {
       }
       throw error;
     }
+  }
+
+  private takePragma(statement: Statement): string {
+    const { hasDeferred } = this.pragmas;
+    const text = this.pragmas.take(statement);
+    if (this.orphansBefore === null || hasDeferred === this.pragmas.hasDeferred) return text;
+    // Until now, SQLite has checked the other foreign keys itself.
+    const others = this.capture.watch().tables.filter((one) => one.parents.length > 0 && !defers(one.definition));
+    const names = others.map(({ name }) => name);
+    this.orphansBefore = new Map([...this.orphansBefore, ...countOrphans(this.sql, names)]);
+    return text;
   }
 
   /** An ordinary FTS5 table has its rows in another table. */
@@ -488,13 +504,20 @@ export class ClassSql implements Sql {
     this.spoiled ??= "A cursor was aborted by the rollback of a transaction.";
   }
 
-  /** SQLite checks deferred foreign keys when it commits, and this transaction is undone before. */
-  private findOrphans(changed: readonly WatchedTable[]): Orphans {
+  /**
+   * SQLite checks deferred foreign keys when it commits, and this transaction is undone before.
+   *
+   * @param changed null after definitions, which can affect any table
+   */
+  private findOrphans(changed: readonly WatchedTable[] | null): Orphans {
+    // To read all tables after each of a hundred steps takes longer than the steps do.
+    const select = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%deferred%' LIMIT 1";
+    if (changed === null && !this.pragmas.hasDeferred && this.sql.exec(select).toArray().length === 0) return noOrphans;
     const { hasForeignKeys, tables } = this.capture.watch();
-    if (!hasForeignKeys || this.pragmas.hasIgnoredKeys) return noOrphans;
-    const names = changed.map(({ name }) => folded(name));
+    if (!hasForeignKeys) return noOrphans;
+    const names = (changed ?? tables).map(({ name }) => folded(name));
     const checked = tables.filter(({ name, parents, definition }) => {
-      const isDeferred = parents.length > 0 && (this.pragmas.hasDeferred || /\bDEFERRED\b/i.test(definition));
+      const isDeferred = parents.length > 0 && (this.pragmas.hasDeferred || defers(definition));
       return isDeferred && [folded(name), ...parents].some((one) => names.includes(one));
     });
     return countOrphans(
@@ -502,6 +525,10 @@ export class ClassSql implements Sql {
       checked.map(({ name }) => name),
     );
   }
+}
+
+function defers(definition: string): boolean {
+  return /\bDEFERRED\b/i.test(definition);
 }
 
 /** The platform stores the bytes of all arrays, and the text of other objects. */

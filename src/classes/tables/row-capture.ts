@@ -16,13 +16,16 @@ import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../su
 import { cutPrefixes } from "../../support/sql/table-cut.ts";
 import { listed, quoted } from "../../support/sql/table-shape.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
+import { folded } from "../../support/sql/tokens.ts";
 import type { Sql, SqlRow } from "../../support/sql/sql.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { failureOf } from "../base/replicated-class.ts";
 import type { Frame } from "../../support/sql/pragmas.ts";
+import { finalState } from "./final-state.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
 import { readEdits } from "./noted-rows.ts";
+import { tablesToTry } from "./ordinary-tables.ts";
 import { changedBy, replacedUnseen } from "./reach.ts";
 import {
   bytesPerChange,
@@ -77,6 +80,22 @@ interface Open {
   readonly mayReplace: boolean;
 }
 
+/** What the class does to a database that had none of its definitions. */
+export interface History {
+  /** The length of the record at its beginning. */
+  readonly from: number;
+  /** The changes of the class. The others in the record are the library's, such as stored values. */
+  readonly changes: Set<Change>;
+  definitions: number;
+}
+
+/** From this many definitions on, the log gets the outcome of a history (`finalState`), so its writes need no notes. */
+const manyDefinitions = 30;
+
+export function isLong(history: History | null): boolean {
+  return history !== null && history.definitions >= manyDefinitions;
+}
+
 /**
  * One `DELETE` can change a million rows, and is far shorter than their keys. So beyond this many notes, the log gets
  * the statements in place of the rows, provided that they do the same on every node (`repeatable`).
@@ -109,6 +128,8 @@ export class RowCapture {
   /** How many records have statements in place of rows. The leader must repeat such a record before it proposes it. */
   statementRecords = 0;
   readonly lastWrite: LastWrite;
+  /** Null unless the steps of a migration are running that may be replaced by their outcome. */
+  history: History | null = null;
   private readonly sql: Sql;
   private readonly recorder: Recorder;
   /** The tables of the class as they were last read. Null after a definition, which our triggers may no longer fit. */
@@ -226,6 +247,9 @@ export class RowCapture {
   write<Result>(statement: Statement, change: Change | null, run: () => Result): readonly [Result, number] {
     const schema = this.watchFor(statement, true);
     const open = this.open ?? this.begin();
+    // Without notes, only this shows that the class has written, and how much.
+    if (isLong(this.history)) this.add(change ?? changeOf(statement.text));
+    if (isLong(this.history) && this.recorder.bytes > maxChangeBytes) throw new WroteTooMuch();
     if (open.bytes > maxChangeBytes && open.notes > maxChangedRows) throw new WroteTooMuch();
     const listedTables = replacedUnseen(statement, schema);
     for (const table of listedTables) this.listKeys(table);
@@ -272,7 +296,8 @@ export class RowCapture {
     repeat(changes.slice(0, position), this.sql);
     try {
       const result = run();
-      for (const one of schema === null ? changes : withoutChecks(changes, schema)) this.recorder.add(one);
+      for (const one of schema === null ? changes : withoutChecks(changes, schema)) this.add(one);
+      if (this.history !== null) this.history.definitions += 1;
       return result;
     } finally {
       repeat(changes.slice(position + 1), this.sql);
@@ -284,7 +309,7 @@ export class RowCapture {
     this.lastWrite.hold();
     this.record(false);
     this.unwatch();
-    const recorded = this.recorder.watch(this.sql);
+    const [recorded, { length }] = [this.recorder.watch(this.sql), this.recorder];
     work({
       exec: <Row extends SqlRow>(text: string, ...values: Value[]) => {
         try {
@@ -297,6 +322,15 @@ export class RowCapture {
         }
       },
     });
+    for (const change of this.recorder.since(length)) this.history?.changes.add(change);
+  }
+
+  /** Replaces the changes of the class in the record by the statements that create and fill its present tables. */
+  condense({ from, changes }: History): void {
+    const { recorder } = this;
+    const ofLibrary = recorder.since(from).filter((change) => !changes.has(change));
+    recorder.undoTo(from);
+    for (const change of [...finalState(this.sql, this.watch()), ...ofLibrary]) recorder.add(change);
   }
 
   /**
@@ -323,7 +357,7 @@ export class RowCapture {
     if (changes === null) throw tooManyRows();
     if (edits === null) this.statementRecords += 1;
     const checked = edits === null ? withSamples(changes, sql, schema, open.notes) : changes;
-    for (const change of checked) this.recorder.add(change);
+    for (const change of checked) this.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
     this.open = null;
     return edits?.map(({ table }) => table) ?? schema.tables;
@@ -340,6 +374,7 @@ export class RowCapture {
   repeat(changes: readonly Change[]): void {
     if (changes.some(({ statement }) => statement === statementsMark)) this.startNoting();
     const { hasForeignKeys } = this.watch();
+    if (this.only !== null) for (const text of new Set(changes.map((one) => one.statement))) this.watchWrites(text);
     try {
       repeat(changes, this.sql);
     } catch (error) {
@@ -356,8 +391,12 @@ export class RowCapture {
     this.repeatDefining(changes.slice(end + 1));
   }
 
-  /** Repeats the changes of a migration, between which the triggers must follow the definitions. */
-  repeatMigration(changes: readonly Change[]): void {
+  /**
+   * Repeats the changes of a migration, between which the triggers must follow the definitions.
+   *
+   * @param isTrial whether the transaction will be undone. Most tables then get their triggers only with a write
+   */
+  repeatMigration(changes: readonly Change[], isTrial = false): void {
     if (changes.some(({ statement }) => statement === statementsMark)) this.startNoting();
     const { sql } = this;
     try {
@@ -379,7 +418,10 @@ export class RowCapture {
       sql.exec("PRAGMA defer_foreign_keys = OFF");
       sql.exec("PRAGMA legacy_alter_table = OFF");
     }
-    this.watchAll(this.watch(), true);
+    const schema = this.watch();
+    const tried = isTrial ? tablesToTry(schema) : schema.tables;
+    if (tried.length === schema.tables.length) this.watchAll(schema, true);
+    else this.watchTables(tried, schema);
   }
 
   /**
@@ -417,15 +459,32 @@ export class RowCapture {
   /** Like `watch`, and creates the triggers that this statement needs. */
   private watchFor(statement: Statement, isOfClass = false): WatchedSchema {
     const schema = this.watch();
-    const { only, sql } = this;
+    const { only } = this;
     if (only === null) return schema;
-    const missing = changedBy(statement, schema).filter((table) => !only.includes(table));
+    const changed = changedBy(statement, schema).filter((table) => !only.includes(table));
     // The end of a migration may no longer have these definitions.
-    if (isOfClass) for (const table of missing) refuseConvertedKeys(table, schema);
+    if (isOfClass) for (const table of changed) refuseConvertedKeys(table, schema);
+    const isIndexed = ({ name }: WatchedTable): boolean => schema.rules.some(({ content }) => content === folded(name));
+    this.watchTables(isLong(this.history) ? changed.filter(isIndexed) : changed, schema);
+    return schema;
+  }
+
+  private watchWrites(text: string): void {
+    for (const statement of readStatements(text)) if (statement.kind === "write") this.watchFor(statement);
+  }
+
+  private watchTables(tables: readonly WatchedTable[], schema: WatchedSchema): void {
+    const { only, sql } = this;
+    if (only === null) return;
+    const missing = tables.filter((table) => !only.includes(table));
     const triggers = missing.flatMap((table) => triggersOn(sql, table, schema, this.isNoting === true));
     for (const trigger of triggers) sql.exec(trigger);
     this.only = [...only, ...missing];
-    return schema;
+  }
+
+  private add(change: Change): void {
+    this.recorder.add(change);
+    this.history?.changes.add(change);
   }
 
   private begin(): Open {
@@ -485,6 +544,7 @@ export class RowCapture {
    */
   private unwatch(): void {
     this.watched = null;
+    if (this.only?.length === 0) return;
     this.only = [];
     this.dropTriggers(this.triggers([triggerPrefix, ...cutPrefixes]));
   }

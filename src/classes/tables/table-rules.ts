@@ -38,6 +38,8 @@ const rehearsed = new BoundedMap<string, true>(100);
 const shortDefaultsBytes = 500;
 /** Names whose meaning in an expression changes when the table gains or loses a column of that name. */
 const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
+/** Without one of these words, `ALTER TABLE` changes nothing that `requireSameTable` checks. */
+const checkedWord = /^(?:check|rowid|oid|_rowid_|current_\w+)$/;
 
 /**
  * Throws an error, which says what to change, if the class's tables could not be copied to other nodes. Call it after
@@ -81,7 +83,8 @@ export function requireCopies(
  * dropped again. But every node repeats that table's definition, and the writes to it.
  */
 export function requireSameTable(sql: Sql, statement: Statement): void {
-  const table = tableAfter("create", statement) ?? tableAfter("alter", statement);
+  const mayMatter = statement.tokens.some(({ value }) => checkedWord.test(value));
+  const table = tableAfter("create", statement) ?? (mayMatter ? tableAfter("alter", statement) : undefined);
   const entry = table === undefined ? undefined : readSchema(sql, table).find(({ type }) => type === "table");
   if (entry === undefined || isVirtual(entry)) return;
   const shape = readShape(sql, entry.name);
@@ -232,8 +235,10 @@ function changedColumn({ tokens }: Statement): { readonly name: string; readonly
 export function tableWithNewMeaning(sql: Sql, statement: Statement): string | undefined {
   const [table, column] = [tableAfter("alter", statement), changedColumn(statement)];
   if (table === undefined || column === undefined) return undefined;
-  const entry = readSchema(sql, table).find(({ type }) => type === "table");
-  if (entry === undefined || isVirtual(entry)) return undefined;
+  const entries = readSchema(sql, table);
+  const entry = entries.find(({ type }) => type === "table");
+  const isMentioned = entries.some((one) => tokensOf(one.sql).some(({ value }) => value === column.name));
+  if (entry === undefined || isVirtual(entry) || !isMentioned) return undefined;
   const shape = readShape(sql, entry.name);
   const uses = (keywords: readonly string[], indexes: readonly string[]): boolean =>
     expressionsOf({ ...shape, indexes }, keywords).some(

@@ -12,8 +12,9 @@ import { simpleConfiguration } from "../../raft/configuration.ts";
 import { dropDependents } from "../../support/sql/definitions.ts";
 import { decodePage, definitionsTable } from "../../support/sql/page-codec.ts";
 import { TableCut } from "../../support/sql/table-cut.ts";
-import { listed, quoted } from "../../support/sql/table-shape.ts";
+import { hasRows, listed, quoted } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
+import { tablesToTry } from "../tables/ordinary-tables.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Of larger tables only the first rows are copied. */
@@ -21,7 +22,19 @@ const rehearsedBytes = 1_000_000;
 
 /** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
 export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
-  const { tables } = schema;
+  const { tables, entries } = schema;
+  // SQLite compiles triggers and foreign keys only with a statement that needs them.
+  const compile = (): void => {
+    for (const { name, key, columns } of tables) {
+      const [table, column] = [quoted(name), listed(columns.slice(-1))];
+      sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
+      sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
+      sql.exec(`DELETE FROM ${table} WHERE 0`);
+    }
+  };
+  const tried = tablesToTry(schema);
+  const hasOnlyTables = entries.every(({ type }) => type === "table" || type === "index");
+  if (tried.length === 0 && tables.length > 0 && hasOnlyTables) return compile();
   const store = new DefinedSnapshots(sql);
   const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
   store.openCut(
@@ -31,19 +44,13 @@ export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
     tables.map(({ name }) => name),
   );
   // `openCut` has left out the empty tables, so they are tried here.
-  for (const table of tables) {
-    if (sql.exec(`SELECT 1 FROM ${quoted(table.name)} LIMIT 1`).toArray().length > 0) continue;
+  for (const table of tried) {
+    if (hasRows(sql, table.name)) continue;
     const cut = new TableCut(sql, table);
     cut.open();
     cut.read(rehearsedBytes);
   }
-  // SQLite compiles triggers and foreign keys only with a statement that needs them.
-  for (const { name, key, columns } of tables) {
-    const [table, column] = [quoted(name), listed(columns.slice(-1))];
-    sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
-    sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
-    sql.exec(`DELETE FROM ${table} WHERE 0`);
-  }
+  compile();
   store.beginStaging("", snapshot);
   let page = store.readCut(rehearsedBytes);
   while (!page.done && decodePage(page.bytes).every(({ table }) => table === definitionsTable)) {

@@ -146,8 +146,7 @@ export function readDefinitions(
     ...schema
       .filter((entry) => isVirtual(entry) && !storesRows(entry))
       .flatMap((entry) => recreating(sql, entry).concat(moduleOf(entry.sql) === "fts5" ? rebuilding(entry.name) : [])),
-    ...(hasSequences(sql) && countingTables(schema).length === 0 ? creatingSequences : []),
-    ...[...readSequences(sql, countingTables(schema))].flatMap(([table, last]) => settingSequence(table, last)),
+    ...settingSequences(sql, schema),
   ];
   if (tables.length === 0) {
     return [{ table: placeholder, definition: " (none)", indexes: [`DROP TABLE ${quoted(placeholder)}`, ...rest] }];
@@ -180,6 +179,13 @@ export function readSequences(sql: Sql, tables: readonly string[]): ReadonlyMap<
   const select = "SELECT name, CAST(CAST(seq AS INTEGER) AS TEXT) AS last FROM sqlite_sequence";
   const rows = sql.exec<{ name: string; last: string | null }>(select).toArray();
   return new Map(tables.map((table) => [table, rows.find(({ name }) => name === table)?.last ?? null]));
+}
+
+/** Returns the statements that give a copy of these definitions the same `sqlite_sequence`. */
+export function settingSequences(sql: Sql, schema: readonly SchemaEntry[]): readonly string[] {
+  const counting = countingTables(schema);
+  if (counting.length === 0) return hasSequences(sql) ? creatingSequences : [];
+  return [...readSequences(sql, counting)].flatMap(([table, last]) => settingSequence(table, last));
 }
 
 export function settingSequence(table: string, last: string | null): readonly string[] {
