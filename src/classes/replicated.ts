@@ -42,12 +42,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /**
    * When the setup runs, which is what the constructor passes to `blockConcurrencyWhile`.
    *
-   * - `"every-start"`: on each instance, as in a plain object. It can load fields, and its writes must be safe to
-   *   repeat.
+   * - `"every-start"`, the default: on each instance, as in a plain object. It can load fields, and its writes must be
+   *   safe to repeat.
    * - `"once-per-version"`: in a new object, and when `version` rises. It fails if it sets a field.
-   *
-   * Set it in every class that has a setup. If it is missing and the class has no `onCreate`, a setup that tries to
-   * write again on a later instance fails the call.
    */
   static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */

@@ -9,6 +9,10 @@ const setups: Readonly<Record<string, Setup>> = {
   insert: ({ sql }) => sql.exec("INSERT INTO amounts VALUES (5)"),
   returning: ({ sql }) => sql.exec("INSERT INTO amounts VALUES (5) RETURNING amount").one(),
   credit: ({ kv }) => kv.put("credit", (kv.get<number>("credit") ?? 0) + 5),
+  wait: async ({ sql }) => {
+    await scheduler.wait(5);
+    sql.exec("INSERT INTO amounts VALUES (5)");
+  },
   seed: ({ sql }) => {
     if (sql.exec("SELECT 1 FROM amounts").toArray().length === 0) sql.exec("INSERT INTO amounts VALUES (5)");
     sql.exec("SELECT amount FROM amounts").one();

@@ -79,9 +79,8 @@ test("a method that is in the way of the node is named by the first call", async
 
 test("a constructor can add columns, read and write", async () => {
   const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>);
-  const names = ["alters", "seeds", "loads", "fills", "starts", "asks"];
+  const names = ["alters", "seeds", "loads", "fills", "starts", "asks", "backfills"];
   const outcomes = [];
   for (const name of names) outcomes.push(await objects.get(name).add().catch(String));
   expect(outcomes).toEqual(names.map((name) => (name === "seeds" ? { a: 1 } : { a: 1, b: 5 })));
-  expect(await objects.get("backfills").add().catch(String)).toContain("static readonly setupRuns");
 });

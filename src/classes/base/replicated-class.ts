@@ -52,8 +52,10 @@ export interface Scope {
   /**
    * Call it before a write that does not go through `sql`, such as `put`. Throws an error in a read, and returns false
    * where a constructor's writes are skipped.
+   *
+   * @param isIdle returns whether the write would change nothing
    */
-  readonly mayWrite: () => boolean;
+  readonly mayWrite: (isIdle?: () => boolean) => boolean;
   readonly deleteAll: () => void;
   /** Throws if a class that extends `Replicated` has no `alarm()`. */
   readonly requireAlarm?: () => void;
@@ -114,11 +116,14 @@ export interface ClassConstructor {
   readonly construct: Code;
   readonly hasCallbacks: boolean;
   /**
-   * Whether the class defines `onCreate`. The callbacks that its constructor passes to `blockConcurrencyWhile` can then
-   * await the outside, because no migration runs them.
+   * Whether the callbacks that the constructor passes to `blockConcurrencyWhile` can await the outside. Their calls then
+   * leave before the commit. So without `onCreate`, it is set only once they have failed for lack of it.
    */
+  setupWaits: boolean;
   readonly hasOnCreate: boolean;
   readonly hasOnMigrate: boolean;
+  /** Whether the class has no hook and no setup that runs once, so that each start may change the tables. */
+  readonly setupOwnsTables: boolean;
 }
 
 /** What the registry and a backup need to know of an object. */
@@ -230,7 +235,10 @@ export interface ReplicatedClass extends Transactions {
   readonly needsLeader?: (() => boolean) | undefined;
 }
 
-export type Clients = Pick<LiveHost, "changed" | "receive" | "updateTables">;
+export type Clients = Pick<LiveHost, "changed" | "receive" | "updateTables"> & {
+  /** Makes the leader construct an instance. Resolves to the index of that command, or to null if it has failed. */
+  readonly start?: () => Promise<number | null>;
+};
 
 export interface Parts {
   readonly schedules: Schedules;
@@ -279,6 +287,9 @@ export function isStorageFailure(error: unknown): boolean {
 export function tableVersionIn({ sql }: Pick<Scope, "sql">): number {
   return sql.exec<{ version: number }>("SELECT version FROM replicated_state").toArray()[0]?.version ?? 0;
 }
+
+/** The call that runs no method, and only makes the node construct an instance. No class can have a method of this name. */
+export const startMethod = "#start";
 
 /** The read that returns the `BackupStatus`. No class can have a method of this name. */
 export const backupStatusMethod = "#backup";

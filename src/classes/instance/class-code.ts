@@ -6,19 +6,13 @@
  * classes that extend `Replicated`, and `WaitingCode` adapts it to those from `replicate()`.
  */
 
-import type { ClassConstructor, Code, SetupRuns } from "../base/replicated-class.ts";
+import { type ClassConstructor, type Code, type SetupRuns, startMethod } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import { Loan } from "../../node/sandbox/global-patch.ts";
 import { presentRun } from "../sandbox/late-code.ts";
 import type { Access } from "./access.ts";
 import { hasAsyncMethod, isAsync, isCallable } from "./class-members.ts";
 import type { Instance } from "./instances.ts";
-
-/**
- * The name of an internal call that runs no method, and only makes the node construct an instance. No class can have a
- * method of this name.
- */
-export const startMethod = "#start";
 
 export interface ClassDefinition {
   /** See `ReplicatedClass.isWrapped`. */
@@ -37,6 +31,7 @@ export interface ClassDefinition {
 export class ClassCode implements ClassConstructor {
   /** Whether the constructor is known to use `blockConcurrencyWhile`. */
   hasCallbacks = false;
+  setupWaits: boolean;
   readonly hasOnCreate: boolean;
   readonly hasOnMigrate: boolean;
   protected readonly definition: ClassDefinition;
@@ -47,6 +42,7 @@ export class ClassCode implements ClassConstructor {
     this.definition = definition;
     this.access = access;
     this.hasOnCreate = this.defines("onCreate");
+    this.setupWaits = this.hasOnCreate && definition.isWrapped !== true;
     this.hasOnMigrate = this.defines("onMigrate");
     this.hasAsyncMethod = hasAsyncMethod(definition.sample, definition.base);
   }
@@ -61,6 +57,11 @@ export class ClassCode implements ClassConstructor {
 
   get setupRuns(): SetupRuns | undefined {
     return this.definition.setupRuns;
+  }
+
+  get setupOwnsTables(): boolean {
+    const hasSteps = this.hasOnCreate || this.hasOnMigrate || this.setupRuns === "once-per-version";
+    return !hasSteps && this.definition.isWrapped !== true;
   }
 
   defines(name: string): boolean {
@@ -84,7 +85,8 @@ export class ClassCode implements ClassConstructor {
   }
 
   migration(from: number): Code {
-    return { run: () => (from === 0 ? this.call("onCreate", []) : this.call("onMigrate", [from])), isAsync: true };
+    const run = (): unknown => (from === 0 ? this.call("onCreate", []) : this.call("onMigrate", [from]));
+    return { run, isAsync: true, reachesOutside: this.setupOwnsTables && this.setupWaits };
   }
 
   protected alarm(retryCount: unknown, scheduledTime: unknown): unknown {

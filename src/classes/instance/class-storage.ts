@@ -3,7 +3,7 @@
  *
  * The platform's own storage would write to one node only. This object has the same methods, but keeps values and the
  * alarm in replicated tables. A class can keep it, so each method first asks `present` for the `Scope` of the call that
- * is running. It also reports what it does there: to `updates` in a constructor, and to `commits`, which tracks where a
+ * is running. It also reports what it does there: to `mayWrite` in a constructor, and to `commits`, which tracks where a
  * plain object would have committed.
  */
 
@@ -54,9 +54,9 @@ export function classStorage(
   committed = (): void => undefined,
 ): GuardedStorage {
   const reading = (): StorageScope["parts"] => present().parts;
-  const writing = (): StorageScope | undefined => {
+  const writing = (isIdle?: () => boolean): StorageScope | undefined => {
     const scope = present();
-    return scope.mayWrite() ? scope : undefined;
+    return scope.mayWrite(isIdle) ? scope : undefined;
   };
   const promise = <Value>(value: Value): Promise<Value> => {
     present().promised();
@@ -64,11 +64,11 @@ export function classStorage(
   };
   const getAll = (keys: string[]): unknown => reading().values.getAll(keys);
   const put = (entries: ReturnType<typeof entriesOf>): void => {
-    writing()?.parts.values.put(entries);
+    writing(() => reading().values.holds(entries))?.parts.values.put(entries);
     present().commits?.wrote();
   };
   const remove = (key: string): boolean => {
-    const hadValue = writing()?.parts.values.delete(key) ?? false;
+    const hadValue = writing(() => reading().values.getAll([key]).size === 0)?.parts.values.delete(key) ?? false;
     const { parts, commits } = present();
     if (commits !== undefined && parts.values.exists) commits.wrote();
     return hadValue;
@@ -77,7 +77,7 @@ export function classStorage(
   const writingAlarm = (timeMs: number | null): StorageScope | undefined => {
     const { parts, commits } = present();
     if (commits !== undefined && parts.schedules.alarmMs !== timeMs) commits.wrote();
-    return writing();
+    return writing(() => parts.schedules.alarmMs === timeMs);
   };
   const kv = {
     get: (key: unknown) => reading().values.get(textOf(key)),

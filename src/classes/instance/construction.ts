@@ -9,8 +9,7 @@
  * - `forReads` skips them, because only a command may change the rows.
  * - `forMigration` also lets them change the tables.
  *
- * Nothing shows whether a setup is meant to write once or on each instance. So if it writes again, and the class does
- * not say which, the construction fails.
+ * A class without `onCreate` and `onMigrate` has no other place for its definitions, so `forWrites` runs those too.
  */
 
 import { missingName, needsName } from "../calls/ids.ts";
@@ -20,7 +19,7 @@ import { attempt, MustAwait, type Steps } from "../base/steps.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
 import type { MethodsHost } from "../machine/methods-host.ts";
 import { thrownText } from "../base/thrown-text.ts";
-import { type ConstructorMode, ConstructorSql } from "./constructor-sql.ts";
+import { ConstructorSql } from "./constructor-sql.ts";
 import { Instance } from "./instances.ts";
 import { setsFields } from "./set-fields.ts";
 
@@ -36,21 +35,9 @@ export interface Constructed {
   readonly hasEffects: boolean;
 }
 
-const writing = { skipsWrites: false, skipsDefinitions: false };
-/**
- * The two modes that skip writes, in the order in which they are tried. Only a migration may change the tables, so the
- * second one is for a constructor that changes them at each start, such as one that drops a view and creates it again.
- */
-const skipping = [false, true].map((skipsDefinitions) => ({ skipsWrites: true, skipsDefinitions }));
-
 const lostFields =
   'The setup has set a field that no call will see, because setupRuns is "once-per-version". ' +
   'To load fields, use "every-start", and move one-time writes to onCreate() and onMigrate().';
-
-const unstatedSetup =
-  "Its blockConcurrencyWhile() would write again on each instance, and the class does not say whether it should. " +
-  'Add `static readonly setupRuns = "once-per-version";` if it migrates or inserts initial rows. ' +
-  'Use "every-start" if it loads fields, and its writes are safe to repeat.';
 
 export class Construction {
   private readonly host: MethodsHost;
@@ -69,30 +56,31 @@ export class Construction {
       const instance = new Instance();
       return { instance, deferred: yield* this.run(this.code.construct, instance), hasEffects: true };
     }
-    try {
-      return yield* attempt(this.construct(writing));
-    } catch (error) {
-      if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
-      const constructed = yield* this.forReads();
-      if (constructed.instance.lacksWrites) {
-        constructed.instance.end();
-        throw failureOf(error);
-      }
-      return constructed;
+    const checked = new ConstructorSql(this.host, { skipsWrites: false, definitions: "checked" });
+    const first = yield* outcomeOf(attempt(this.construct(checked)));
+    if (!("error" in first)) return first;
+    if (this.mustDefine(checked)) {
+      const defining = new ConstructorSql(this.host, { skipsWrites: false, definitions: "run" });
+      const second = yield* outcomeOf(attempt(this.construct(defining)));
+      if ("error" in second) throw failureOf(second.error, false);
+      return second;
     }
+    const constructed = yield* this.forReads();
+    if (!constructed.instance.lacksWrites) return constructed;
+    constructed.instance.end();
+    throw failureOf(first.error, !this.code.setupOwnsTables);
   }
 
   *forReads(): Steps<Constructed> {
-    const errors: unknown[] = [];
-    for (const mode of skipping) {
-      try {
-        return yield* this.construct(mode);
-      } catch (error) {
-        if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
-        errors.push(error);
-      }
-    }
-    throw failureOf(errors[0]);
+    const checked = new ConstructorSql(this.host, { skipsWrites: true, definitions: "checked" });
+    const first = yield* outcomeOf(this.construct(checked));
+    if (!("error" in first)) return first;
+    // The migration of this version may have made the definitions that have failed.
+    const skipping = new ConstructorSql(this.host, { skipsWrites: true, definitions: "skipped" });
+    const second = yield* outcomeOf(this.construct(skipping));
+    if ("error" in second) throw failureOf(first.error, !this.code.setupOwnsTables);
+    second.instance.lacksWrites ||= this.mustDefine(checked);
+    return { ...second, hasEffects: second.hasEffects || second.instance.lacksWrites };
   }
 
   /**
@@ -116,44 +104,40 @@ export class Construction {
 
   /** Call it when `onCreate` or `onMigrate` has run on the instance. Returns the calls of bindings that are left. */
   *afterHook(instance: Instance): Steps<DeferredCall[]> {
-    const { hasOnCreate, hasOnMigrate } = this.code;
+    const { hasOnCreate, setupOwnsTables } = this.code;
     const callbacks = { run: () => instance.runCallbacks(), isAsync: true };
     const deferred = this.runsOnce && hasOnCreate ? yield* this.run(callbacks, instance) : [];
     // The constructor has seen the rows before the hook. And fields from a setup that runs once would only last until a restart.
-    // An unstated setup runs again at once, so that it fails the first call, and not one after a later restart.
-    if (hasOnCreate || hasOnMigrate || this.runsOnce || this.isUnstated) this.host.object.instances.drop("migration");
+    if (!setupOwnsTables) this.host.object.instances.drop("migration");
     return deferred;
   }
 
-  /** A tool such as `wrangler dev` adds a setup to every class, so only a setup that writes needs `setupRuns`. */
-  private get isUnstated(): boolean {
-    const { hasCallbacks, hasOnCreate, setupRuns } = this.code;
-    return hasCallbacks && !hasOnCreate && setupRuns === undefined && this.host.object.isWrapped !== true;
+  private mustDefine(setup: ConstructorSql): boolean {
+    return this.code.setupOwnsTables && setup.lacksDefinitions;
   }
 
   private get runsOnce(): boolean {
     return this.code.setupRuns === "once-per-version";
   }
 
-  private *construct(mode: ConstructorMode): Steps<Constructed> {
-    const [instance, setup] = [new Instance(), new ConstructorSql(this.host, mode)];
+  private *construct(setup: ConstructorSql): Steps<Constructed> {
+    const instance = new Instance();
     const writes = (): number => this.host.recorder.length + setup.skipped;
     const before = writes();
     yield* this.run(this.code.construct, instance, setup);
-    const { attempts } = setup;
     let deferred: DeferredCall[] = [];
     if (instance.callbacks.length > 0) {
       const run = (): Promise<void> => instance.runCallbacks();
-      deferred = yield* this.run({ run, isAsync: true, reachesOutside: this.code.hasOnCreate }, instance, setup);
+      deferred = yield* this.run({ run, isAsync: true, reachesOutside: this.code.setupWaits }, instance, setup);
     }
-    // A write that changes nothing today, such as the deletion of a missing key, would fail a call after a later restart.
-    if (this.isUnstated && (setup.attempts > attempts || deferred.length > 0)) {
+    // The code can have caught the refusal.
+    if (this.mustDefine(setup)) {
       dropCalls(deferred);
       instance.end();
-      throw new Error(unstatedSetup);
+      throw new Error("It has yet to change the tables.");
     }
     const hasEffects = writes() > before || deferred.length > 0;
-    if (mode.skipsWrites) dropCalls(deferred);
+    if (setup.mode.skipsWrites) dropCalls(deferred);
     instance.lacksWrites = setup.skipped > 0;
     return { instance, deferred, hasEffects };
   }
@@ -168,11 +152,22 @@ function refuseFields({ object, callbacks }: Instance): void {
   }
 }
 
-function failureOf(cause: unknown): Error {
+/** Returns an error of the class's code in place of throwing it. */
+function* outcomeOf(steps: Steps<Constructed>): Steps<Constructed | { readonly error: unknown }> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
+    return { error };
+  }
+}
+
+/** @param hasSteps whether only a migration can change the tables of the class */
+function failureOf(cause: unknown, hasSteps: boolean): Error {
   // The stub recognizes this error, sends the name, and calls again.
   if (needsName(cause)) return missingName();
   const text = thrownText(cause);
-  const isOfTables = lacksDefinition(text) || text.includes("onMigrate()");
-  const advice = isOfTables ? " A constructor can change the tables only when the version of its class rises." : "";
+  const isOfTables = hasSteps && (lacksDefinition(text) || text.includes("onMigrate()"));
+  const advice = isOfTables ? " The constructor of this class can change the tables only when its version rises." : "";
   return new Error(`The constructor failed: ${text}${advice}`);
 }

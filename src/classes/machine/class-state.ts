@@ -190,11 +190,13 @@ export class ClassState {
    * It keeps the changes, and proposes them without another run when it leads again.
    *
    * @param isBlank see `blankMark`
+   * @param isRestored whether the tables are those of a backup, which a setup may have to change at the same version
    */
-  *advance(next: NextEntry, isBlank: boolean): Steps<MigrationRecord | null> {
+  *advance(next: NextEntry, isBlank: boolean, isRestored = false): Steps<MigrationRecord | null> {
     const [{ partTables }, { instances }] = [this.host, this.host.object];
     const to = Math.max(this.version, this.host.object.version);
-    const isCurrent = to === this.version && !this.hasLeftovers && !this.isErased;
+    const isCurrent =
+      to === this.version && !this.hasLeftovers && !this.isErased && !(isRestored && this.setupMigrates);
     if (isCurrent || this.failure !== null || isHalfRestored(partTables)) return null;
     instances.drop("migration");
     instances.isAhead = true;
@@ -281,6 +283,11 @@ export class ClassState {
     this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
   }
 
+  private get setupMigrates(): boolean {
+    const { code } = this.host.object;
+    return code?.setupOwnsTables === true && !this.isAhead;
+  }
+
   private get isOld(): boolean {
     return this.hasLeftovers || (this.version > 0 && this.version < this.host.object.version);
   }
@@ -317,8 +324,9 @@ export class ClassState {
     try {
       for (let from = first; from < to; from += 1) {
         progress.from = from;
-        yield* this.methods.migrate(from, { ...this.now(), clusterMs });
+        const isLast = yield* this.methods.migrate(from, { ...this.now(), clusterMs });
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
+        if (isLast) break;
       }
     } finally {
       capture.history = null;
@@ -392,7 +400,9 @@ export class ClassState {
       // Older code could not bring the tables back to their version.
       const beginsAgain = this.isErased && !this.isAhead && dropErasedTables(this.host);
       const restoreLaterWrites = beginsAgain ? keepLaterWrites(this.host, { ...this.now(), clusterMs }) : null;
-      yield* this.takeSteps(beginsAgain ? 0 : this.version, to, clusterMs, progress);
+      const isSameVersion = to === this.version && !beginsAgain && !this.isErased && !this.hasLeftovers;
+      // Only the setup can have asked for such a migration, and it runs as a further step.
+      yield* this.takeSteps(beginsAgain ? 0 : this.version, to + Number(isSameVersion), clusterMs, progress);
       restoreLaterWrites?.();
       if (isNew && isBlank) writeMark(recorder.watch(sql), blankMark, 1);
       requireContent(this.host.capture.watch());

@@ -197,7 +197,7 @@ export class CommandPreparer {
    */
   private constructFirst(): Promise<unknown> | null {
     const { object, reads, state } = this.host;
-    if (object.code?.hasOnCreate !== true || !object.code.hasCallbacks || state.isBehind) return null;
+    if (object.code?.setupWaits !== true || !object.code.hasCallbacks || state.isBehind) return null;
     object.instances.beginBatch();
     return reads.construct()?.then(() => pause(1)) ?? null;
   }
@@ -380,7 +380,9 @@ export class CommandPreparer {
     let record: MigrationRecord | null = null;
     let result: Uint8Array;
     try {
-      record = yield* redefinition === undefined ? state.advance(next, false) : state.redefine(redefinition, next);
+      record = yield* redefinition === undefined
+        ? state.advance(next, false, true)
+        : state.redefine(redefinition, next);
       if (redefinition === undefined && state.failure !== null) throw state.failure;
       result = encodeResult({ kind: "returned", value: outlineOf(sql, object) }, "");
     } catch (error) {

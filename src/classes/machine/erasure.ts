@@ -83,8 +83,8 @@ export function dropErasedTables(host: MethodsHost): boolean {
 }
 
 /**
- * Runs `deleteAll` for a class from `replicate()`. Such a class can drop tables in any call, so it needs no second
- * step.
+ * Runs `deleteAll` for code that may drop tables, and so needs no second step: any call of a class from `replicate()`,
+ * or a setup that owns the tables.
  *
  * @param sql the SQL of the present call
  */
@@ -93,6 +93,10 @@ export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
     sql.cursors.close();
     sql.hasDefined = true;
     dropTables(host);
+  }
+  if (host.object.isWrapped !== true) {
+    host.parts.values.create();
+    host.partTables.exec("DELETE FROM replicated_schedules");
   }
   host.parts.values.changed();
   host.recorder.watch(host.sql).exec(valueStatements.removeAll);

@@ -36,7 +36,7 @@ import { Run, type RunOptions } from "./run.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { alarmMethod, missingAlarm } from "../effects/schedules.ts";
 import { SpaceCheck } from "./space-check.ts";
-import { MustAwait, type Steps, undone } from "../base/steps.ts";
+import { attempt, MustAwait, type Steps, undone } from "../base/steps.ts";
 import { hasReceived, refuseMovingTables } from "../transfer/move-marks.ts";
 import {
   exportedParts,
@@ -64,6 +64,9 @@ import {
   residenceMethod,
   residenceOf,
 } from "../transfer/residence.ts";
+import { markMigrated } from "../earlier-releases/leftovers.ts";
+import { createsExisting } from "../tables/schema-checks.ts";
+import { readStatements } from "../../support/sql/statement.ts";
 import { Journal } from "./journal.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -162,15 +165,36 @@ export class Methods {
     if (instances.forReads !== null) return instances.forReads;
     if (instances.failure !== null) throw instances.failure;
     const construction = this.construction((...given) => this.construct(moment, undefined, ...given));
-    const { instance, hasEffects } = construction === null ? withoutCode() : yield* construction.forReads();
+    const { instance, hasEffects } =
+      construction === null ? withoutCode() : yield* this.starting(() => construction.forReads());
     instances.keepForReads(instance, !hasEffects);
     return instance;
   }
 
-  /** Runs `onCreate` or `onMigrate` on a new instance, because a migrator can remember in a field that it is done. */
-  *migrate(from: number, moment: Moment & Clock): Steps<void> {
+  /**
+   * Runs `onCreate` or `onMigrate` on a new instance, because a migrator can remember in a field that it is done.
+   * Returns whether the later steps have nothing to do.
+   */
+  *migrate(from: number, moment: Moment & Clock): Steps<boolean> {
+    const { object, recorder, capture } = this.host;
+    if (object.isWrapped === true) {
+      this.host.parts.values.create();
+      return true;
+    }
+    const [{ length }, calls] = [recorder, this.deferred.length];
+    const before = object.code?.hasOnMigrate === false ? capture.watch() : null;
+    yield* this.starting(() => this.step(from, moment));
+    if (from === 0) noteSeeds(recorder.watch(this.host.sql));
+    if (before === null) return false;
+    // Without `onMigrate`, each step runs the same setup. So once it has changed nothing, it is done.
+    const isIdle = ({ statement }: Change): boolean =>
+      readStatements(statement).every((one) => createsExisting(one, before, ["exists"]));
+    const isDone = from > 0 && this.deferred.length === calls && recorder.since(length).every(isIdle);
+    return isDone || object.code?.setupOwnsTables === true;
+  }
+
+  private *step(from: number, moment: Moment & Clock): Steps<void> {
     const { object } = this.host;
-    if (object.isWrapped === true) return this.host.parts.values.create();
     const run: RunCode = (code, instance) => {
       const sql = new ClassSql(this.host, "tables");
       return this.changeTables({ code, instance, sql, moment, clock: moment, changes: "tables" });
@@ -181,7 +205,19 @@ export class Methods {
     object.instances.writer = instance;
     this.deferred.push(...(yield* run(object.migration(from), instance)));
     if (construction !== null) this.deferred.push(...(yield* construction.afterHook(instance)));
-    if (from === 0) noteSeeds(this.host.recorder.watch(this.host.sql));
+  }
+
+  /** Runs steps with a setup. They run again if they have failed because it awaits the outside (`setupWaits`). */
+  private *starting<Result>(steps: () => Steps<Result>): Steps<Result> {
+    const { code } = this.host.object;
+    const mayLearn = (): boolean => code?.setupOwnsTables === true && !code.setupWaits;
+    if (!mayLearn()) return yield* steps();
+    try {
+      return yield* attempt(steps());
+    } catch (error) {
+      if (mayLearn() || error instanceof StorageFailure || error instanceof MustAwait) throw error;
+      return yield* steps();
+    }
   }
 
   /** Creates the tables of an export. */
@@ -199,7 +235,8 @@ export class Methods {
     this.hasFailedToConstruct = instances.writer === null;
     if (instances.writer !== null) return instances.writer;
     const construction = this.construction((...given) => this.construct(moment, command, ...given));
-    const { instance, deferred } = construction === null ? withoutCode() : yield* construction.forWrites();
+    const { instance, deferred } =
+      construction === null ? withoutCode() : yield* this.starting(() => construction.forWrites());
     this.deferred.push(...deferred);
     [instances.writer, this.hasFailedToConstruct] = [instance, false];
     return instance;
@@ -217,6 +254,7 @@ export class Methods {
   ): Steps<DeferredCall[]> {
     const changes = setup?.mode.skipsWrites === true ? "nothing" : "rows";
     const sql = Object.assign(new ClassSql(this.host, changes), { readsAhead: true });
+    sql.mayDefine ||= setup?.mode.definitions === "run";
     // The method that follows must not draw the same numbers.
     const moment = { timeMs, seed: this.host.object.circumstances().seed };
     const command = this.host.object.isWrapped === true ? clock : undefined;
@@ -224,10 +262,13 @@ export class Methods {
     const steps = this.invoke(constructorName, run, []);
     try {
       yield* changes === "nothing" ? this.withoutEffect(steps) : this.writeOrAbort(constructorName, run, steps);
+      if (sql.hasDefined && setup !== undefined) {
+        markMigrated(this.host.recorder.watch(this.host.sql), this.host.capture.watch());
+      }
       return sql.deferred;
     } catch (error) {
       instance.end();
-      throw error;
+      throw setup?.mode.definitions === "run" ? withSqlError(error, sql) : error;
     }
   }
 
@@ -244,9 +285,7 @@ export class Methods {
       return sql.deferred;
     } catch (error) {
       options.instance.end();
-      const isVague = sql.lastError instanceof Error && !thrownText(error).includes(sql.lastError.message);
-      if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) throw error;
-      throw new Error(`${thrownText(error)}, after ${String(sql.lastError)}`, { cause: error });
+      throw withSqlError(error, sql);
     }
   }
 
@@ -461,6 +500,8 @@ export class Methods {
       if (run.options.sql.hasErased) this.counts.erasures += 1;
       return value;
     } catch (error) {
+      const isSetup = (method === "" || method === constructorName) && object.code?.setupOwnsTables === true;
+      if (isSetup && run.hasFailedToWait(error)) object.code.setupWaits = true;
       throw error instanceof WroteTooMuch && method !== "" ? new WroteTooMuch(`${method}()`) : error;
     } finally {
       if (this.goesOn.get(method) !== true) this.goesOn.set(method, run.goesOn);
@@ -518,6 +559,13 @@ export class Methods {
 
 function withoutCode(): Constructed {
   return { instance: new Instance(), deferred: [], hasEffects: false };
+}
+
+/** A migrator can replace the error of its statement with a vaguer one. */
+function withSqlError(error: unknown, { lastError }: ClassSql): unknown {
+  const isVague = lastError instanceof Error && !thrownText(error).includes(lastError.message);
+  if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) return error;
+  return new Error(`${thrownText(error)}, after ${String(lastError)}`, { cause: error });
 }
 
 /** Returns the error of the steps as a result. */

@@ -112,6 +112,7 @@ export class Run {
    */
   private promises = 0;
   private hasAwaited = false;
+  private isRejected = false;
   /** Whether a timer with a delay is refused, because the run can't last until it fires. */
   private readonly refusesDelays: boolean;
   private ending: MethodRun["state"] = "failed";
@@ -138,6 +139,11 @@ export class Run {
     this.context = { state: "valid", timers, instance: options.instance, refusedLate: host.object.refusedLate };
     this.commits = host.object.isWrapped === true ? new CommitPoints(host, options.sql) : undefined;
     this.scope = this.createScope();
+  }
+
+  /** Whether the code has failed at the refusal of a timer, a `fetch` or any other wait for the outside. */
+  hasFailedToWait(error: unknown): boolean {
+    return error instanceof WaitsForOutside || (this.isRejected && this.unawaited.refusal !== null);
   }
 
   /** Returns or throws what the code does. */
@@ -244,7 +250,7 @@ export class Run {
   private *awaitResult(returned: PromiseLike<unknown>): Steps<unknown> {
     // A query builder can start its query only when `then` is called, so that must happen as code of this run.
     const promise = runAs(this.context, () => Promise.resolve(returned));
-    promise.catch(() => undefined);
+    promise.catch(() => (this.isRejected = true));
     this.goesOn = true;
     if (this.options.code.reachesOutside === true) return yield* this.linger(promise);
     this.hasAwaited = true;
@@ -412,14 +418,15 @@ export class Run {
         this.refusal ??= this.unawaited.refusal ?? error;
         if (this.refusal === error) this.commits?.abort(error, lastChanges);
       },
-      mayWrite: () => {
-        if (setup !== undefined) setup.attempts += 1;
+      mayWrite: (isIdle) => {
         if (setup?.mode.skipsWrites !== true) return changes !== "nothing" || sql.refuseWrite();
-        setup.skipped += 1;
+        if (isIdle?.() !== true) setup.skipped += 1;
         return false;
       },
       deleteAll: () => {
-        if (this.host.object.isWrapped === true) return eraseAtOnce(this.host, sql);
+        const isOfSetup = changes === "tables" && this.host.object.code?.setupOwnsTables === true;
+        if (sql.mayDefine || isOfSetup) return eraseAtOnce(this.host, sql);
+        if (setup !== undefined) setup.hasTriedChange = true;
         if (changes === "tables") {
           throw (this.refusal ??= new Error("deleteAll() can't be used while the tables are created or migrated."));
         }

@@ -9,12 +9,12 @@
 import { groupTarget, type Target } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
-import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
+import { callIdBytes, encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import { ClientCalls } from "./client-messages.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
 import { encodeAttendance } from "./presence.ts";
-import type { Clients } from "../base/replicated-class.ts";
+import { type Clients, startMethod } from "../base/replicated-class.ts";
 
 /** @param object the name of the node's object */
 export function liveClients(env: Env, object: string): Clients {
@@ -39,6 +39,10 @@ export function liveClients(env: Env, object: string): Clients {
   });
   return {
     updateTables: async (done) => done(await propose(encodeTimer())),
+    start: () => {
+      const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+      return propose(encodeWrite({ id, keptMs: 0, method: startMethod, args: [] }));
+    },
     changed: (live, hasEnded) => reporter.changed(live, hasEnded),
     receive: (live, viewer, message) => calls.receive(live, viewer, message),
   };

@@ -70,6 +70,14 @@ export class StoredValues {
     return new Map(sorted.flatMap((key) => this.find(key).map((value) => [key, value] as const)));
   }
 
+  /** Whether `put` would store exactly what is there. */
+  holds(entries: readonly (readonly [string, unknown])[]): boolean {
+    const select = `SELECT 1 FROM ${valuesTable} WHERE key = ? AND value = ?`;
+    const has = ([key, value]: readonly [string, unknown]): boolean =>
+      this.sql.exec(select, key, encodeForPut(value)).toArray().length > 0;
+    return this.exists && entries.every(has);
+  }
+
   /** Stores nothing if one of the values can't be stored. */
   put(entries: readonly (readonly [string, unknown])[]): void {
     const rows = entries.map(([key, value]) => [key, encodeForPut(value)] as const);

@@ -44,6 +44,8 @@ export interface Outline {
   readonly isVacant: boolean;
   /** Whether the class can create the tables of an earlier version. A setup always creates the latest ones. */
   readonly hasSteps: boolean;
+  /** See `ClassConstructor.setupOwnsTables`. Tables of one version can then differ. 0.10.0 does not send it. */
+  readonly setupOwnsTables?: boolean;
   readonly schema: readonly SchemaEntry[];
   readonly tables: readonly {
     readonly name: string;
@@ -60,6 +62,7 @@ export function outlineOf(sql: Sql, { version, isWrapped, code }: ReplicatedClas
     isWrapped: isWrapped === true,
     isVacant: isVacant(sql),
     hasSteps: code === undefined || (code.hasOnCreate && code.setupRuns !== "once-per-version"),
+    setupOwnsTables: code?.setupOwnsTables === true,
     schema: classSchema(sql),
     tables: shapes.map((one) => ({ name: one.name, columns: [...one.affinities.keys()], isJournal: isJournal(one) })),
   };

@@ -16,7 +16,6 @@ const miniflare = await startWorkers([
     objects: {
       SUBJECT: "Subject",
       SETUP: "Setup",
-      LOCK: "Lock",
       MISTYPED: "Mistyped",
       UNVERSIONED: "Unversioned",
       VERSIONED: "Versioned",
@@ -93,10 +92,6 @@ test.each([
   ["handled", 2],
 ])("a migration counts as done only if all its work has succeeded: %s", async (name, expected: unknown) => {
   expect([await call("SETUP", name, "tables"), await call("SETUP", name, "tables")]).toEqual([expected, expected]);
-});
-
-test("without setupRuns, a setup whose write has nothing to change yet fails the first call", async () => {
-  expect(await call("LOCK", "a", "take")).toContain("static readonly setupRuns");
 });
 
 test.each(["LAZY", "PREPARED"])("the scheduler of agents is refused with the remedy: %s", async (binding) => {

@@ -59,35 +59,37 @@ const totals = (...names: string[]) => Promise.all(names.map((name) => call(name
 /** A new object can take two instances, because its first batch can be prepared twice. */
 const firstTotal = async (name: string) => Number(await call(name, "total"));
 
-const remedy = expect.stringContaining('Add `static readonly setupRuns = "once-per-version";`') as unknown;
 const repeating = ["insert", "returning", "credit", "load"];
 
 test.each(["05641c9", "524590e7"] as const)(
-  "in an object of %s, a setup that would write again fails each call and stores nothing, until the class sets setupRuns",
+  'in an object of %s, a setup writes again at a start, unless the class sets "once-per-version"',
   async (release) => {
     await deploy(release);
-    const before = await totals(...repeating, "seed");
-    await deploy("present");
-    expect(await totals(...repeating, "seed")).toEqual([...repeating.map(() => remedy), 5]);
+    const before = (await totals(...repeating)).map(Number);
+    await totals("seed");
     await deploy("present", { setupRuns: "once-per-version" });
-    expect(await totals(...repeating, "seed")).toEqual(before);
+    expect(await totals(...repeating, "seed")).toEqual([...before, 5]);
+    await deploy("present");
+    expect(await totals(...repeating, "seed")).toEqual([...before.map((total) => total + 5), 5]);
   },
 );
 
-test("without setupRuns, a setup that would write again fails the first call of a new object", async () => {
-  await deploy("present");
-  expect(await totals(...repeating)).toEqual(repeating.map(() => remedy));
-  await deploy("present", { setupRuns: "once-per-version" });
-  expect(await totals(...repeating)).toEqual(repeating.map(() => 5));
-});
-
-test("without setupRuns, a setup runs if it has nothing left to write, or if the class has onCreate", async () => {
+test("a setup runs again after a call that was undone, also if the class has onCreate", async () => {
   await deploy("present");
   for (const name of ["seed", "nothing"]) expect(await call(name, "fail")).toBe("Error: Sold out.");
   expect([await totals("seed", "nothing"), await call("seed", "status")]).toEqual([[5, 0], null]);
-  const first = await firstTotal("insert-created");
-  await call("insert-created", "fail");
-  expect(await totals("insert-created")).toEqual([first + 5]);
+  for (const name of ["insert", "insert-created"]) {
+    const first = await firstTotal(name);
+    await call(name, "fail");
+    expect(await totals(name)).toEqual([first + 5]);
+  }
+});
+
+test("a setup can await a timer, in a new object and at a later start", async () => {
+  for (const total of [5, 10]) {
+    await deploy("present", { version: 3 });
+    expect(await totals("wait")).toEqual([total]);
+  }
 });
 
 test('a setup with "once-per-version" runs again only when the version rises', async () => {

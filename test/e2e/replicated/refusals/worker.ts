@@ -165,17 +165,6 @@ class Stated extends Unversioned {
 
 export class Versioned extends Stated {}
 
-export class Lock extends Replicated {
-  constructor(ctx: DurableObjectState, env: unknown) {
-    super(ctx, env);
-    void ctx.blockConcurrencyWhile(() => ctx.storage.delete("busy"));
-  }
-
-  take(): void {
-    this.ctx.storage.kv.put("busy", true);
-  }
-}
-
 export class Reminders extends Replicated {
   readonly scheduler = new Scheduler({ callbacks: { remind: ignore } });
   readonly lifecycle = Lifecycle.install(this as never).use(this.scheduler);
