@@ -11,7 +11,7 @@ import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
 import { type Effect, requireBindings } from "./effects/effect.ts";
-import { keepHandler, taken } from "./instance/class-members.ts";
+import { keepHandler, readsError, taken } from "./instance/class-members.ts";
 import type { CommandContext } from "./base/parts.ts";
 import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
@@ -47,7 +47,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * - `"once-per-version"`: in a new object, and when `version` rises. It fails if it sets a field.
    */
   static readonly setupRuns: SetupRuns | undefined;
-  /** The methods that only read. Any node can answer them. */
+  /** The methods that only read. They can await the storage, and add no entry to the log. Any node can answer them. */
   static readonly reads: readonly string[] = [];
 
   readonly #host: ClassHost;
@@ -61,7 +61,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
     const host = ClassHost.of(ctx);
-    const { version, setupRuns, reads } = new.target;
+    const { version, setupRuns, reads: listed } = new.target;
+    const reads = Array.isArray(listed) ? (listed as readonly string[]) : [];
     const construct = (): object => Reflect.construct(new.target, [ctx, env]) as object;
     const definition = { sample: this, base: Replicated.prototype, version, setupRuns, reads, construct };
     this.#host = host ?? new ClassHost(ctx, env as object, definition, () => commandEngine);
@@ -77,6 +78,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       const mistyped = Object.getOwnPropertyNames(new.target.prototype).find((name) => /^onMigrat/i.test(name));
       if (mistyped !== undefined) this.#host.validationError ??= new TypeError(`Rename ${mistyped}() to onMigrate().`);
     }
+    // The class sets its fields after this constructor has returned.
+    const checkReads = (): void => void (this.#host.validationError ??= readsError(this, Replicated.prototype, listed));
+    if (host === undefined) void Promise.resolve().then(checkReads);
     // The methods would write to tables that they take for migrated.
     if (host === undefined && this.#host.engine.code.hasOnMigrate && !statesVersion(new.target)) {
       this.#host.validationError ??= new TypeError(

@@ -81,7 +81,7 @@ export class ClassNode {
       attempt: (work) => this.attempt(work),
       circumstances: () => ({ timeMs: this.nowMs, seed: new Uint8Array(seedBytes).fill(this.index % 256), hosts: [] }),
       makeEffects: () => {},
-      clients: { changed: () => {}, receive: async () => {}, updateTables: async () => {} },
+      clients: { changed: () => {}, receive: async () => {}, refused: () => {}, updateTables: async () => {} },
       effectGivenUp: (id, reason) => this.failures.push(`${id}: ${reason}`),
       failed: (method, error) => this.failures.push(`${method}: ${thrownText(error)}`),
     };

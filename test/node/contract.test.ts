@@ -12,7 +12,14 @@ test("a state machine needs `apply` and `query`, and all else is optional", () =
 test("only the hooks of the package's own state machines are hidden from users", () => {
   type OfEnvelopes = "isLater" | "readsEnvelopes" | "seedOf" | "together" | "keptResult" | "sweeps";
   type OfStore = "minRules" | "isUnwatched" | "timerNeedsCause";
-  type OfClasses = "mayDiffer" | "readMethods" | "keepsResults" | "unseenRefusal" | "failingSchedule" | "startup";
+  type OfClasses =
+    | "mayDiffer"
+    | "readMethods"
+    | "keepsResults"
+    | "unseenRefusal"
+    | "failingSchedule"
+    | "queryOrWait"
+    | "startup";
   expectTypeOf<Exclude<keyof HostedMachine, keyof StateMachine>>().toEqualTypeOf<OfEnvelopes | OfStore | OfClasses>();
 });
 

@@ -235,7 +235,7 @@ export interface ReplicatedClass extends Transactions {
   readonly needsLeader?: (() => boolean) | undefined;
 }
 
-export type Clients = Pick<LiveHost, "changed" | "receive" | "updateTables"> & {
+export type Clients = Pick<LiveHost, "changed" | "receive" | "refused" | "updateTables"> & {
   /** Makes the leader construct an instance. Resolves to the index of that command, or to null if it has failed. */
   readonly start?: () => Promise<number | null>;
 };

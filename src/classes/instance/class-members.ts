@@ -49,6 +49,27 @@ export function hasMethod(object: object, base: object, name: string): boolean {
   return false;
 }
 
+/**
+ * Returns what is wrong with the `reads` of a class, or null. Each of these slips would make a read cost a write.
+ *
+ * @param object an instance whose constructor has returned
+ */
+export function readsError(object: object, base: object, reads: unknown): TypeError | null {
+  const { name } = object.constructor;
+  if (!Array.isArray(reads)) return new TypeError(`${name}.reads must be an array with the names of methods.`);
+  const isMethod = (one: unknown): boolean => typeof one === "string" && isCallable(object, base, one);
+  for (const one of reads as unknown[]) {
+    if (isMethod(one)) continue;
+    return new TypeError(
+      `${name}.reads has ${JSON.stringify(one)}, which is not a method that callers can reach. Correct the name, or remove it.`,
+    );
+  }
+  // A field of this name can also hold data.
+  const field: unknown = Object.getOwnPropertyDescriptor(object, "reads")?.value;
+  if (!Array.isArray(field) || !field.some((one) => isMethod(one) && !reads.includes(one))) return null;
+  return new TypeError(`The field reads of ${name} has no effect. Declare it as \`static readonly reads\`.`);
+}
+
 export function isAsync(method: unknown): boolean {
   return Object.prototype.toString.call(method) === "[object AsyncFunction]";
 }

@@ -148,7 +148,8 @@ export class CommandPreparer {
     const { runs } = this.host.methods.counts;
     let first: readonly Prepared[] | null = null;
     const length = this.decodedLength(commands, next);
-    const waiting = this.host.firstUse.visitFor(commands) ?? this.constructFirst() ?? this.memory.waitFor(length);
+    const { firstUse, reads } = this.host;
+    const waiting = firstUse.visitFor(commands) ?? this.constructFirst() ?? reads.round ?? this.memory.waitFor(length);
     if (waiting !== null) this.postponeUntil(waiting, commands, next);
     if (waiting !== null || this.awaitStorage(commands, next)) return [];
     this.memory.hold(length);

@@ -10,6 +10,7 @@ import { sha256 } from "../../support/bytes/digest.ts";
 import { isFromOtherOrigin } from "../../support/origin.ts";
 import { readAccessSettings } from "../../support/settings/access.ts";
 import { logAccess } from "../../group/base/log.ts";
+import { log } from "../../node/metrics/log-lines.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
 import { wholeJsonUpTo } from "../codec/bounded-json.ts";
@@ -67,6 +68,7 @@ export async function connectTo(target: Target, request: Request, options: Conne
     return new Response(null, { status: 101, webSocket });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
+    log({ event: "connection_refused", group: target.group, node: "", reason: error.message });
     // The client tries again by itself.
     return new Response(error.message, { status: 503 });
   }

@@ -7,6 +7,7 @@
  */
 
 import { groupTarget, type Target } from "../../group/base/target.ts";
+import { log } from "../../node/metrics/log-lines.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
 import { callIdBytes, encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
@@ -44,6 +45,7 @@ export function liveClients(env: Env, object: string): Clients {
       return propose(encodeWrite({ id, keptMs: 0, method: startMethod, args: [] }));
     },
     changed: (live, hasEnded) => reporter.changed(live, hasEnded),
+    refused: (reason) => log({ event: "connection_refused", group, node, reason }),
     receive: (live, viewer, message) => calls.receive(live, viewer, message),
   };
 }

@@ -27,10 +27,15 @@ export interface LiveHost {
    * failed.
    */
   updateTables(done: (index: number | null) => void): Promise<void>;
-  /** Whether `read` has to wait for the constructor of the class. `publish` is called when that has ended. */
-  awaitsInstance(): boolean;
-  /** Returns the result of a read method as JSON. Throws what the method throws. */
-  read(method: string): string;
+  /** Whether `read` has to wait for the setup of the class. `publish` is called when that has ended. */
+  awaitsStart(): boolean;
+  /**
+   * Returns the result of a read method as JSON, and throws what the method throws. If the method or the constructor
+   * awaits, it returns null, and passes such a function to `later`. That returns null if the rows have changed since.
+   */
+  read(method: string, later: (read: () => string | null) => void): string | null;
+  /** Logs why a connection is refused, because a page often ignores that. */
+  refused(reason: string): void;
   /** The result of a call that has taken effect here, as it is stored. */
   resultOf(call: string): Uint8Array | undefined;
   /** The last entry of the log that this node has applied. */
@@ -79,7 +84,9 @@ export class Live {
   /** For each topic, how many viewers have it. */
   private readonly audiences = new Map<string, number>();
   /** The reads for the state. They are shared, because after a gap in the messages all viewers need them at once. */
-  private readonly states = new SharedReads((method) => this.host.read(method));
+  private readonly states = new SharedReads((method) => this.readState(method));
+  /** The state methods whose results come later. */
+  private readonly reading = new Set<string>();
   private readonly connected = new SharedReads((topic) => this.presence.jsonOf(topic));
   /** The viewers that get nothing more until they have read what was sent. */
   private readonly waiting = new Set<Viewer>();
@@ -181,21 +188,44 @@ export class Live {
     this.early.set(viewer, Number.POSITIVE_INFINITY);
     void this.host.updateTables((index) => {
       if (!this.early.has(viewer)) return;
+      if (index === null) this.host.refused("The tables could not be created or migrated. The client tries again.");
       if (index === null) this.end(viewer);
       else if (this.host.appliedIndex() >= index) this.open(viewer);
       else this.early.set(viewer, index);
     });
   }
 
-  private awaitsInstance({ request }: Viewer): boolean {
-    return request.state !== null && this.host.awaitsInstance();
+  private awaitsState({ request: { state } }: Viewer): boolean {
+    return state !== null && (this.host.awaitsStart() || !this.states.has(state, this.host.appliedIndex()));
+  }
+
+  private readState(method: string): string | null {
+    if (this.reading.has(method)) return null;
+    const text = this.host.read(method, (read) => this.takeState(method, read));
+    if (text === null) this.reading.add(method);
+    return text;
+  }
+
+  /** Serves all viewers that wait for this state at once, because it fits only the present position in the messages. */
+  private takeState(method: string, read: () => string | null): void {
+    this.reading.delete(method);
+    if (this.viewers.size + this.early.size === 0) return;
+    this.states.has(method, this.host.appliedIndex(), read);
+    this.check();
+    for (const viewer of this.waiting) {
+      if (viewer.request.state === method && !this.messages.hasAllAfter(viewer.position)) this.sendMessages(viewer);
+    }
+    this.publish();
   }
 
   private open(viewer: Viewer): void {
-    if (!this.canContinue(viewer.request) && this.awaitsInstance(viewer)) return void this.early.set(viewer, 0);
+    if (!this.canContinue(viewer.request) && this.awaitsState(viewer)) return void this.early.set(viewer, 0);
     this.early.delete(viewer);
     // The state can be long. A new connection is full while the isolate has no memory for unread messages.
-    if (viewer.sink.pendingBytes > maxPendingBytes && !this.canContinue(viewer.request)) return viewer.sink.end();
+    if (viewer.sink.pendingBytes > maxPendingBytes && !this.canContinue(viewer.request)) {
+      this.host.refused("The node has no memory for the state. The client tries again.");
+      return viewer.sink.end();
+    }
     try {
       if (viewer.request.shown !== null) this.checkPresence(viewer.request);
       this.begin(viewer);
@@ -229,6 +259,7 @@ export class Live {
   }
 
   private fail(sink: Sink, reason: string): void {
+    this.host.refused(reason);
     sink.write(JSON.stringify({ type: "failed", reason }));
     sink.end();
   }
@@ -313,7 +344,7 @@ export class Live {
 
   /** Messages were deleted while the connection was full. */
   private sendStateAgain(viewer: Viewer): void {
-    if (this.defersState(viewer) || this.awaitsInstance(viewer)) return;
+    if (this.defersState(viewer) || this.awaitsState(viewer)) return;
     try {
       this.sendState(viewer, true);
     } catch (error) {

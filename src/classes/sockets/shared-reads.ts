@@ -6,12 +6,15 @@
  * microtask or the next applied entry.
  */
 
+type Outcome = { readonly text: string | null } | { readonly error: unknown };
+
 export class SharedReads {
-  private readonly outcomes = new Map<string, { readonly text: string } | { readonly error: unknown }>();
-  private readonly read: (name: string) => string;
+  private readonly outcomes = new Map<string, Outcome>();
+  private readonly read: (name: string) => string | null;
   private index = Number.NaN;
 
-  constructor(read: (name: string) => string) {
+  /** @param read returns null while the result is not available */
+  constructor(read: (name: string) => string | null) {
     this.read = read;
   }
 
@@ -25,18 +28,33 @@ export class SharedReads {
    *
    * @param index of the last applied entry
    */
-  get(name: string, index: number): string {
-    if (index !== this.index) this.outcomes.clear();
-    this.index = index;
-    if (this.outcomes.size === 0) queueMicrotask(() => this.outcomes.clear());
-    let outcome = this.outcomes.get(name);
-    try {
-      outcome ??= { text: this.read(name) };
-    } catch (error) {
-      outcome = { error };
-    }
-    this.outcomes.set(name, outcome);
+  get(name: string, index: number): string | null {
+    const outcome = this.outcomeOf(name, index);
     if ("error" in outcome) throw outcome.error;
     return outcome.text;
   }
+
+  /** Whether `get` returns a result or throws. @param read replaces the usual one */
+  has(name: string, index: number, read = this.read): boolean {
+    return hasEnded(this.outcomeOf(name, index, read));
+  }
+
+  private outcomeOf(name: string, index: number, read = this.read): Outcome {
+    if (index !== this.index) this.outcomes.clear();
+    this.index = index;
+    let outcome = this.outcomes.get(name);
+    try {
+      outcome ??= { text: read(name) };
+    } catch (error) {
+      outcome = { error };
+    }
+    if (!hasEnded(outcome)) return outcome;
+    if (this.outcomes.size === 0) queueMicrotask(() => this.outcomes.clear());
+    this.outcomes.set(name, outcome);
+    return outcome;
+  }
+}
+
+function hasEnded(outcome: Outcome): boolean {
+  return "error" in outcome || outcome.text !== null;
 }

@@ -60,6 +60,9 @@ interface ClassHooks {
    */
   mayDiffer?(): boolean;
 
+  /** Replaces `query`. It returns a promise if the read has to run after this turn, and so perhaps on a later state. */
+  queryOrWait?(query: Uint8Array): Uint8Array | Promise<LateAnswer>;
+
   /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
   readonly readMethods?: readonly string[];
 
@@ -74,6 +77,14 @@ interface ClassHooks {
 
   /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
   readonly startup?: { readonly step: number; readonly failure?: string; readonly awaitsRestore?: true };
+}
+
+/** The answer to a read that has run after its turn. */
+export interface LateAnswer {
+  /** Null if the read has to begin again. */
+  readonly result: Uint8Array | null;
+  /** The last command that the machine had applied by then, or 0 if it has applied none. */
+  readonly index: number;
 }
 
 /** A scheduled method or the alarm of a replicated class that has thrown, and waits for its retry. */

@@ -12,7 +12,7 @@
 import { type CallOutcome, type Consistency, largeAnswerBytes, type ReadBounds } from "../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
-import type { HostedMachine } from "../contract/internal.ts";
+import type { HostedMachine, LateAnswer } from "../contract/internal.ts";
 import { MemoryBudget, type Share } from "../../support/memory/memory.ts";
 import {
   behindTimeout,
@@ -196,7 +196,8 @@ interface StartedRead {
   share: Share | null;
 }
 
-type Steps = Iterator<unknown, Uint8Array | null, void>;
+type Steps = Iterator<unknown, Uint8Array | Promise<LateAnswer> | null, void>;
+type Step = IteratorResult<unknown, Uint8Array | null>;
 
 /** The most long reads whose steps alternate. Others wait until one of them ends. */
 const maxRunning = 4;
@@ -227,6 +228,8 @@ export class ReadSteps {
   private readonly memory: MemoryBudget;
   private running: StartedRead[] = [];
   private waiting: StartedRead[] = [];
+  /** Reads that the state machine finishes by itself. */
+  private readonly parked = new Set<StartedRead>();
   /** Reads without a first step. Most reads need no other, so they go before the long ones. */
   private fresh: Read[] = [];
   /**
@@ -298,8 +301,9 @@ export class ReadSteps {
   };
 
   stop(refusal: Refused): void {
-    const reads = [...this.fresh, ...[...this.running, ...this.waiting].map(({ read }) => read)];
-    for (const { share } of this.running) share?.release();
+    const reads = [...this.fresh, ...[...this.running, ...this.waiting, ...this.parked].map(({ read }) => read)];
+    for (const { share } of [...this.running, ...this.parked]) share?.release();
+    this.parked.clear();
     [this.fresh, this.running, this.waiting] = [[], [], []];
     for (const { settle } of reads) settle(refusal);
     for (const { settle } of this.results) settle(lostResult);
@@ -384,7 +388,7 @@ export class ReadSteps {
 
   private readonly toWallMs = (timeMs: number): number => wallTimeMs(this.raft.configuration, timeMs);
 
-  /** Returns whether the read has ended. */
+  /** Returns whether the read needs no further step. */
   private step(started: StartedRead, nowMs: number): boolean {
     const { query, settle } = started.read;
     const machine = this.current(nowMs);
@@ -396,23 +400,44 @@ export class ReadSteps {
         started.machine = machine;
         started.index = this.raft.log.appliedIndex;
       }
-      const { done, value } = started.steps.next();
-      const bytes = done === true ? (value?.length ?? 0) : typeof value === "number" ? value : 0;
-      if (!this.mayHold(started, bytes)) started.steps = null;
-      if (done !== true || started.steps === null) return false;
-      if (value === null) {
-        started.steps = null;
-        started.restarts += 1;
-        return false;
-      }
-      // Others come in between, and this answer can be sent.
-      if (value.length >= longAnswerBytes) this.firstSteps += 1;
-      settle({ done: true, result: value, index: started.index });
+      const next = started.steps.next();
+      if (next.done !== true || !(next.value instanceof Promise)) return this.take(started, next as Step);
+      void this.park(started, next.value);
     } catch (error) {
       settle(failedRead(error));
+      started.share?.release();
     }
+    return true;
+  }
+
+  /** Returns whether the read has ended with this step. */
+  private take(started: StartedRead, { done, value }: Step): boolean {
+    const bytes = done === true ? (value?.length ?? 0) : typeof value === "number" ? value : 0;
+    if (!this.mayHold(started, bytes)) started.steps = null;
+    if (done !== true || started.steps === null) return false;
+    if (value === null) {
+      started.steps = null;
+      started.restarts += 1;
+      return false;
+    }
+    // Others come in between, and this answer can be sent.
+    if (value.length >= longAnswerBytes) this.firstSteps += 1;
+    started.read.settle({ done: true, result: value, index: started.index });
     started.share?.release();
     return true;
+  }
+
+  private async park(started: StartedRead, answer: Promise<LateAnswer>): Promise<void> {
+    this.parked.add(started);
+    const [outcome] = await Promise.allSettled([answer]);
+    if (!this.parked.delete(started)) return;
+    if (outcome.status === "rejected") {
+      started.share?.release();
+      return started.read.settle(failedRead(outcome.reason));
+    }
+    started.index = Math.max(started.index, outcome.value.index);
+    if (!this.take(started, { done: true, value: outcome.value.result })) this.requeue(started);
+    this.ensureProgress();
   }
 
   /** Only its steps show that a read is large. If memory is full at that time, the read must drop what it has. */
@@ -462,5 +487,6 @@ function stepsAtOnce({ read, restarts, startedAtMs }: StartedRead, nowMs: number
 
 /** A state machine without steps does everything in the first one. */
 function stepsOf(machine: HostedMachine, query: Uint8Array, timeMs: number): Steps {
-  return machine.queryInSteps?.(query, timeMs) ?? { next: () => ({ done: true, value: machine.query(query, timeMs) }) };
+  const whole = (): Uint8Array | Promise<LateAnswer> => machine.queryOrWait?.(query) ?? machine.query(query, timeMs);
+  return machine.queryInSteps?.(query, timeMs) ?? { next: () => ({ done: true, value: whole() }) };
 }
