@@ -26,17 +26,16 @@ import type { ClassDefinition } from "./instance/class-code.ts";
 import { classStorage } from "./instance/class-storage.ts";
 import { guardContext, type GuardedStorage, ofPlatform } from "./instance/guarded-context.ts";
 import { type Instance, Instances } from "./instance/instances.ts";
+import { RequestGate } from "./instance/request-gate.ts";
 import { ClassMachine } from "./machine/class-machine.ts";
 import { type ReplicatedClass, startMethod } from "./base/replicated-class.ts";
 import { LeftCalls } from "./sandbox/deferred-call-queue.ts";
 import { afterCall, holdBackExports, isHeldCall, real } from "./sandbox/deferred-calls.ts";
 import { holdWaysOut } from "./sandbox/ways-out.ts";
-import { runAs } from "./sandbox/late-code.ts";
 import { loopBreaker } from "./sandbox/loop-breaker.ts";
 import { endLostRun } from "../node/sandbox/lost-run.ts";
 import { thrownText } from "./base/thrown-text.ts";
 import { inSection } from "./sandbox/sections.ts";
-import { tiedTo } from "./sockets/accepted-sockets.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import { DataSize } from "./tables/data-size.ts";
 import { identityIn, idWithText, missingName, nameIn, storedName } from "./calls/ids.ts";
@@ -91,7 +90,8 @@ export class ClassHost<Started extends Engine = Engine> {
   private machine: ClassMachine | null = null;
   /** How many asynchronous transactions are open. All that is written meanwhile is undone. */
   private transactions = 0;
-  private hasHadRequests = false;
+  /** Created for the first request. */
+  private gate: RequestGate | undefined;
   private readonly breakLoop = loopBreaker((reason) => {
     this.report("method_failed", { method: "", reason });
     this.own.abort(reason);
@@ -133,7 +133,7 @@ export class ClassHost<Started extends Engine = Engine> {
       isWrapped: definition.isWrapped === true,
       instances: this.instances,
       nextEvent: () => nextEvent(this.own),
-      beforeRead: () => void (this.hasHadRequests && this.transactions === 0 && this.node.applyCommitted()),
+      beforeRead: () => void (this.gate !== undefined && this.transactions === 0 && this.node.applyCommitted()),
       refusedLate: (error, isLost) => this.refusedLate(error, isLost),
     });
     this.engine = kind.start({
@@ -182,22 +182,36 @@ export class ClassHost<Started extends Engine = Engine> {
     const sample: Responder = this.definition.sample;
     if (sample.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     if (areObjectsClosed(this.env)) return new Response(closedObjectError().message, { status: 503 });
-    this.hasHadRequests = true;
-    const self = stubOf(this.node.namespace, this.env, this.group, {}, { hasFewCalls: true });
+    this.gate ??= new RequestGate({
+      instances: this.instances,
+      isInTransaction: () => this.transactions > 0,
+      nextEvent: () => nextEvent(this.own),
+      checkBatch: () => this.checkBatch(),
+      instance: () => this.instanceForRequest(this.stub()),
+    });
+    const self = this.stub();
     // `self.fetch` is answered here. Requests to a node could occupy all its connections, and then wait for a free one.
     self.fetch = (input, init) => afterCall(() => this.answer(new Request(input, init)));
     const instance = await this.instanceForRequest(self);
     const object: Responder = instance.object;
-    const respond = (): Promise<Response> => object.onRequest?.(request, self) as Promise<Response>;
-    return tiedTo(instance, await runAs({ state: "valid", instance }, respond));
+    return await this.gate.answer(instance, () => object.onRequest?.(request, self) as Promise<Response>);
+  }
+
+  private stub(): ReplicaConnections {
+    return stubOf(this.node.namespace, this.env, this.group, {}, { hasFewCalls: true });
+  }
+
+  /** A node that no longer leads may never learn what has become of its batch, so that counts as lost too. */
+  private checkBatch(): void {
+    const isUnderWay = this.node.applyCommitted() || this.machine?.isPreparing === true;
+    if (this.instances.isAhead && !(isUnderWay && this.node.isLeader)) this.instances.drop("lost");
   }
 
   /** Only a command can create the tables, or store what the constructor writes. */
   private async instanceForRequest(self: ReplicaConnections): Promise<Instance> {
     const { instances, node } = this;
     for (let tries = 0; tries < maxStarts; tries += 1) {
-      const isUnderWay = node.applyCommitted() || this.machine?.isPreparing === true;
-      if (instances.isAhead && !isUnderWay) instances.drop("lost");
+      this.checkBatch();
       const hasTables = this.machine?.isBehind === false;
       if (instances.writer === null && hasTables) await this.machine?.reads.construct();
       const instance = instances.writer ?? (node.isLeader && tries === 0 ? null : instances.forReads);

@@ -11,6 +11,8 @@
 
 import type { LastingPragmas } from "../../support/sql/pragmas.ts";
 
+type Mismatch = Extract<DropReason, "undone" | "lost">;
+
 export class Instance {
   /** Empty until the constructor has returned. */
   object: object = {};
@@ -28,6 +30,8 @@ export class Instance {
   /** The pragmas that last for the life of the instance. Only a class from `replicate()` changes them. */
   readonly pragmas: LastingPragmas = {};
   hasEnded = false;
+  /** Why its fields can describe writes that never took effect. Null if they can't. */
+  mismatch: Mismatch | null = null;
 
   /** While the handler runs, its own alarm is no longer set. */
   get isInAlarm(): boolean {
@@ -69,10 +73,23 @@ export class Instances {
   onReset = (): void => undefined;
   /** The second instance, which serves reads in place of the writer. It is dropped when the rows change. */
   private reader: Instance | null = null;
+  /** The former writers that have run a part of the unapplied batch. */
+  private readonly droppedAhead = new Set<Instance>();
+  /** Whether the unapplied batch is known to be committed. */
+  private isCommitted = false;
+  /** Set while anything waits for the end of the unapplied batch. */
+  private batch: PromiseWithResolvers<void> | null = null;
 
   /** The instance that fits the applied rows. */
   get forReads(): Instance | null {
     return (this.isAhead ? null : this.writer) ?? this.reader;
+  }
+
+  /** Resolves when the batch that this instance has run is committed or lost. Null if that is known already. */
+  batchOf(instance: Instance): Promise<void> | null {
+    const hasRun = instance === this.writer || this.droppedAhead.has(instance);
+    if (!hasRun || !this.isAhead || this.isCommitted) return null;
+    return (this.batch ??= Promise.withResolvers()).promise;
   }
 
   /**
@@ -92,25 +109,48 @@ export class Instances {
    */
   beginBatch(): void {
     if (this.isAhead) this.drop("lost");
+    this.endBatch(null);
     this.isAhead = false;
+  }
+
+  /** Call it if the batch is committed before it is applied. */
+  batchCommitted(): void {
+    this.endBatch(null);
+    this.isCommitted = true;
+  }
+
+  /** Call it for a batch of which nothing is proposed, because it runs again or does not fit. */
+  undoBatch(): void {
+    if (this.isAhead) this.drop("undone");
+    this.endBatch("undone");
   }
 
   /** @param source `last` for the last entry of the writer's batch, and `own` for its others */
   rowsChanged(source: "own" | "last" | "foreign" | "snapshot"): void {
     if (this.reader !== null) this.drop("foreign", this.reader);
     this.failure = null;
+    if (source !== "own") this.endBatch(source === "last" ? null : "lost");
     if (source === "foreign" || source === "snapshot") this.drop(source);
     if (source !== "own") this.isAhead = false;
   }
 
-  /**
-   * Ends an instance, so that the next call constructs another. The reason has no effect here. It lets the simulator's
-   * tests disable each kind of drop as a deliberate bug.
-   */
-  drop(_reason: DropReason, instance = this.writer): void {
+  /** Ends an instance, so that the next call constructs another. */
+  drop(reason: DropReason, instance = this.writer): void {
+    if (reason === "lost") this.endBatch("lost");
+    else if (this.isAhead && instance !== null && instance === this.writer) this.droppedAhead.add(instance);
+    if (instance !== null && reason === "undone") instance.mismatch ??= reason;
     instance?.end();
     if (instance === this.writer) this.onReset();
     if (instance === this.writer) this.writer = null;
     if (instance === this.reader) this.reader = null;
+  }
+
+  private endBatch(mismatch: Mismatch | null): void {
+    if (this.isAhead && mismatch !== null) {
+      for (const instance of [this.writer, ...this.droppedAhead]) if (instance !== null) instance.mismatch = mismatch;
+    }
+    if (this.droppedAhead.size > 0) this.droppedAhead.clear();
+    this.batch?.resolve();
+    [this.batch, this.isCommitted] = [null, false];
   }
 }

@@ -167,7 +167,7 @@ export class CommandPreparer {
     const appliedIndex = this.host.appliedIndex();
     this.awaited = awaited;
     const resume = next.postpone?.();
-    void this.prepareLater(awaited, first).then(() => {
+    void this.prepareLater(awaited, first, this.host.methods.counts.runs > runs).then(() => {
       this.memory.release();
       // This node may lead no more by its next turn.
       const outcome = this.host.appliedIndex() === appliedIndex ? awaited.outcome : null;
@@ -253,8 +253,9 @@ export class CommandPreparer {
    * batch runs again in a transaction that awaits.
    *
    * @param first the outcome of the synchronous run; null if the code is known to await
+   * @param hasRun whether that run has begun any method that may write
    */
-  private async prepareLater(awaited: Awaited, first: readonly Prepared[] | null): Promise<void> {
+  private async prepareLater(awaited: Awaited, first: readonly Prepared[] | null, hasRun: boolean): Promise<void> {
     try {
       // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
       const hasGoneOn = await (this.host.object.hasGoneOn?.() ?? quiet().then(() => false));
@@ -262,6 +263,7 @@ export class CommandPreparer {
         awaited.outcome = { prepared: first };
         return;
       }
+      if (hasRun) this.host.object.instances.undoBatch();
       // Entries of another leader can have come meanwhile.
       this.host.capture.startNoting();
       const running = this.host.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));

@@ -68,6 +68,12 @@ export class Proposals {
     return true;
   }
 
+  /** Whether this is the last entry of the present batch. */
+  endsBatch({ index, command }: CommittedCommand): boolean {
+    const entry = this.ownEntries.has(index + 1) ? undefined : this.ownEntries.get(index);
+    return entry !== undefined && equalBytes(entry, command);
+  }
+
   /** Makes the calls of an entry that is committed, and not applied yet. */
   committed({ index, command }: CommittedCommand): void {
     const [own, entry] = [this.proposed.get(index), this.ownEntries.get(index)];

@@ -27,7 +27,7 @@ export const transformed = new WeakSet<object>();
  * stream is gated too
  */
 export function gatedUpload(gates: Gates, stream: ReadableStream, isLent = false): ReadableStream {
-  if (stream.locked || (!isLent && isOfBytes(stream) && !transformed.has(stream))) return stream;
+  if (stream.locked || (!isLent && !isFed(stream))) return stream;
   const [instance, inContext, reader] = [presentInstance(), keepContext(), stream.getReader()];
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
     const next = await reader.read();
@@ -53,6 +53,11 @@ export function withGatedBody(gates: Gates, message: Request | Response, isLent:
   if (message instanceof Request) return gatedRequest(gates, message, isLent);
   const body = message.body && gatedUpload(gates, message.body, isLent);
   return body === message.body ? message : new Response(body, message);
+}
+
+/** Whether code of this isolate is known to supply the chunks of this unlocked stream. */
+export function isFed(stream: ReadableStream): boolean {
+  return !isOfBytes(stream) || transformed.has(stream);
 }
 
 /** All bodies from the runtime are byte streams, and only those have such a reader (Streams standard, 4.2.4). */
