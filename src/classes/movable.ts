@@ -8,6 +8,7 @@
  */
 
 import { DurableObject } from "cloudflare:workers";
+import { hibernationKeyOf } from "./base/hibernation.ts";
 import { type MoveRequest, moveTargets, type Route, swappedAdvice, unlessAbsent } from "./caller/moving.ts";
 import { stubOf } from "./caller/stub.ts";
 import { internalOrigin } from "../node/protocol/calls.ts";
@@ -44,6 +45,11 @@ class Movable extends DurableObject<object> {
     const construct = (): object => new Class(ctx as never, env as never);
     this.#mover = new Mover({ ctx, env, bindings: new Bindings(ctx.id, env, to), construct });
     void ctx.blockConcurrencyWhile(() => this.#mover.start());
+    const hook = hibernationKeyOf(Class.prototype as object);
+    if (hook === undefined) return;
+    Reflect.set(this, hook, (info: unknown) =>
+      this.#mover.destination === undefined ? this.#mover.plain.call(hook, [info]) : undefined,
+    );
   }
 
   /**

@@ -9,6 +9,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { newerRuntimeAdvice, nodeCompatSetting } from "../support/platform/class-requirements.ts";
 import { asyncHooks } from "../support/platform/node-compat.ts";
+import { hibernationError } from "./base/hibernation.ts";
 import { ClassHost } from "./class-host.ts";
 import type { WrappedEngine } from "./engine.ts";
 import type { ClassDefinition } from "./instance/class-code.ts";
@@ -51,6 +52,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
       construct: (own = ctx) => new Class(own as never, env as never),
     };
     this.#host = new ClassHost(ctx, env as object, definition, () => waitingEngine(this.#openCalls, this.#returned));
+    this.#host.validationError = hibernationError(sample) ?? hibernationError(this);
     // Only the async context tells the code of a dropped instance from that of the next one.
     if (asyncHooks === undefined) {
       this.#host.validationError = new Error(`replicate() needs Node.js compatibility. Set ${nodeCompatSetting}.`);

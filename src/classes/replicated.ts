@@ -12,6 +12,7 @@ import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
 import { type Effect, requireBindings } from "./effects/effect.ts";
 import { keepHandler, readsError, taken } from "./instance/class-members.ts";
+import { hibernationError } from "./base/hibernation.ts";
 import type { CommandContext } from "./base/parts.ts";
 import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
@@ -79,8 +80,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       if (mistyped !== undefined) this.#host.validationError ??= new TypeError(`Rename ${mistyped}() to onMigrate().`);
     }
     // The class sets its fields after this constructor has returned.
-    const checkReads = (): void => void (this.#host.validationError ??= readsError(this, Replicated.prototype, listed));
-    if (host === undefined) void Promise.resolve().then(checkReads);
+    const checkFields = (): void => {
+      this.#host.validationError ??= readsError(this, Replicated.prototype, listed) ?? hibernationError(this);
+    };
+    if (host === undefined) void Promise.resolve().then(checkFields);
     // The methods would write to tables that they take for migrated.
     if (host === undefined && this.#host.engine.code.hasOnMigrate && !statesVersion(new.target)) {
       this.#host.validationError ??= new TypeError(
@@ -117,7 +120,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /**
    * Answers a request that a Worker has passed on with `replicas(…).get(name).fetch(request)`. It runs once, on the leader
-   * and outside of a call. So it can wait and call other services, and reaches the object through its second argument alone.
+   * and outside of a call. So it can wait and call other services, and writes through its second argument alone.
+   * Its response leaves when the calls that have changed the fields are committed, and fails if they are lost.
    * A node counts as hanging after `timeoutMs`, and at least 10 s. Without a majority, the nearest node gets the request after
    * about 10 s. Reading `ctx.storage.sql` here during an uncommitted call drops the instance. WebSockets that this method has
    * accepted close with 1012 when the instance is dropped.

@@ -74,7 +74,7 @@ export class PlainInstance {
   }
 
   /** Calls a method or a handler, or reads a getter. A missing handler does nothing. */
-  call(name: string, args: readonly unknown[]): Promise<unknown> {
+  call(name: string | symbol, args: readonly unknown[]): Promise<unknown> {
     return this.run(async () => {
       await this.ready;
       const member: unknown = Reflect.get(this.object, name);

@@ -24,6 +24,7 @@
 
 import { isMaintenanceRefusal } from "../../group/base/maintenance.ts";
 import { isolate, type Share } from "../../support/memory/memory.ts";
+import { hibernationError } from "../base/hibernation.ts";
 import type { Clock } from "../base/parts.ts";
 import { anyField, gettersOf, isTarget } from "../base/references.ts";
 import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
@@ -117,6 +118,9 @@ export class WaitingCode extends ClassCode {
       // It attaches itself to the instance.
       void new Life(instance, this.host);
       instance.object = this.definition.construct();
+      // The hook can also be a field.
+      const refusal = hibernationError(instance.object);
+      if (refusal !== null) throw refusal;
       return Promise.resolve();
     };
     return { run, isAsync: true };

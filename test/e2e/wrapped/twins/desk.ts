@@ -3,6 +3,7 @@
 // The stubs are `Loose`.
 // oxlint-disable typescript/no-unsafe-argument, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access
 
+import { onHibernate } from "cloudflare:durable-objects";
 import { DurableObject, RpcStub, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import { movable, replicas, replicate } from "../../../../src/index.ts";
 import { administer } from "./caller-stories.ts";
@@ -14,6 +15,7 @@ export type Loose = any;
 export class PlainDesk extends DurableObject {
   private feed: WritableStreamDefaultWriter | undefined;
   private cursor: Iterator<unknown> | undefined;
+  [onHibernate] = this.ctx.id.name === "hibernating" ? (): number => this.count() : undefined;
 
   get settings(): object {
     return { limit: 1 };

@@ -38,7 +38,14 @@ export const refusals: Readonly<Record<string, Refusal>> = {
   },
   "`stub.connect()`, for TCP or as your method": {
     remedy: "WebSocket",
-    attempts: { "DurableObjectStub.connect": ({ get }) => get().connect("desk.invalid:1").opened },
+    attempts: {
+      "DurableObjectStub.connect": ({ get }) => get().connect("desk.invalid:1").opened,
+      "hooks.connect": ({ get }) => get().connect("desk.invalid:1").opened,
+    },
+  },
+  "a class with `[onHibernate]`": {
+    remedy: "in its call or in an alarm",
+    attempts: { "hooks.onHibernate": ({ namespace }) => namespace.getByName("hibernating").count() },
   },
   "a getter that a caller uses": {
     remedy: "Make it a method",
@@ -151,7 +158,8 @@ export const refusals: Readonly<Record<string, Refusal>> = {
 
 /** The members of each row that differs without an error. */
 export const harmless: Readonly<Record<string, readonly string[]>> = {
-  "`locationHint`, `routingMode`, `retry`": [
+  "`locationHint`, `routingMode`, `retry`, `retryable()`": [
+    "hooks.retryable",
     ...of("DurableObjectNamespaceGetDurableObjectOptions", "locationHint routingMode retry"),
     ...of("DurableObjectRetryOptions", "maxRetries timeoutMs"),
   ],
