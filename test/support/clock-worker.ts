@@ -10,6 +10,11 @@ export class Scheduled extends Replicated {
     this.schedule(everyMs, "ring", everyMs);
   }
 
+  say(text: string): string {
+    this.send("all", text);
+    return text;
+  }
+
   ring(everyMs: number): void {
     this.ctx.storage.kv.put("times", [...this.times(), Date.now()]);
     this.start(everyMs);
@@ -48,6 +53,9 @@ export default {
     if (namespace === undefined) {
       return Response.json([Date.now(), new Date().getTime(), Temporal.Now.instant().epochMilliseconds]);
     }
+    const pinged = () => replicas(namespace).get("pinged");
+    if (request.headers.has("upgrade")) return await pinged().connect(request, { topics: ["all"] });
+    if (request.method === "POST") return Response.json(await pinged().say(await request.text()));
     const object = binding === "Plain" ? namespace.getByName("one") : replicas(namespace).get("one");
     if (everyMs !== undefined) await object.start(Number(everyMs));
     return Response.json(await object.times());

@@ -90,8 +90,11 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage, h
     });
   }
   return new Proxy({} as DurableObjectState, {
-    get: (_, name: string) => {
-      const value: unknown = before.get(name) ?? Reflect.get(ctx, name);
+    get: (own, name: string) => {
+      // The clock of a test replaces members.
+      const value: unknown = Object.hasOwn(own, name)
+        ? Reflect.get(own, name)
+        : (before.get(name) ?? Reflect.get(ctx, name));
       return typeof value === "function" ? (value.bind(ctx) as unknown) : value;
     },
   });
@@ -99,11 +102,11 @@ export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage, h
 
 /**
  * Replaces the methods of the platform's object `real` with ones that call those of `guarded`. Returns an object with
- * the original members of `real`.
+ * the original members of `real`, and its prototype.
  */
 function divert(real: object, guarded: object, applies = (): boolean => true): object {
-  const original = {};
-  const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(real) as object);
+  const prototype = Object.getPrototypeOf(real) as object;
+  const [original, members] = [Object.create(prototype) as object, Object.getOwnPropertyDescriptors(prototype)];
   for (const [name, member] of Object.entries(members)) {
     if (name === "constructor") continue;
     if (typeof member.value !== "function") {

@@ -91,9 +91,12 @@ test("time that has passed counts after stopped leaders and a restart", async ()
   expect((await daysAt("/Scheduled", cluster.now())).slice(4)).toEqual([4, 2, 0]);
 });
 
-test("a WebSocket that sends pings stays open through a jump, and after it", async () => {
+test.each([
+  ["the store", "/_durable-raft/store/v1/watch?prefix=pinged/", (text: string) => cluster.connect().put(text, "yes")],
+  ["a class", "/Scheduled", (body: string) => cluster.fetch("/Scheduled", { method: "POST", body })],
+])("a WebSocket of %s that sends pings stays open through a jump, and after it", async (_, path, tell) => {
   const open = async () => {
-    const socket = new WebSocket(`${cluster.url.replace("http", "ws")}/_durable-raft/store/v1/watch?prefix=pinged/`);
+    const socket = new WebSocket(cluster.url.replace("http", "ws") + path);
     const heard: string[] = [];
     socket.addEventListener("message", ({ data }) => heard.push(String(data)));
     socket.addEventListener("close", ({ reason }) => heard.push(`closed: ${reason}`));
@@ -109,7 +112,7 @@ test("a WebSocket that sends pings stays open through a jump, and after it", asy
   // Each further jump makes the leader look for silent sockets.
   for (const round of [1, 2, 3]) {
     await cluster.advance(minute);
-    await cluster.connect().put(`pinged/${round}`, "yes");
+    await tell(`pinged/${round}`);
     for (const heard of [before, after]) {
       await expect.poll(() => heard.join(), patience).toMatch(RegExp(`pinged/${round}|closed`));
     }
