@@ -29,7 +29,7 @@ const files = {
     export default { plugins: [cloudflareTest({ wrangler: { configPath: "wrangler.jsonc" } })] };`,
   // As docs/start/testing.md says. Otherwise the Worker would load within the ten seconds of the client's first call.
   "worker.test.js": `import { connect } from "durable-raft/client";
-    import { reset } from "durable-raft/testing";
+    import { advance, reset } from "durable-raft/testing";
     import { evictAllDurableObjects } from "cloudflare:test";
     import { afterEach, expect, test } from "vitest";
     import "./worker.ts";
@@ -37,6 +37,11 @@ const files = {
     test.each([1, 2])("counts from nothing in test %i, although the nodes have left memory", async () => {
       expect((await connect().increment("n")).value).toBe(1n);
       await evictAllDurableObjects();
+    }, 60_000);
+    test("lets a key expire", async () => {
+      await connect().put("trial", "active", { ttlMs: 3_600_000 });
+      await advance(3_600_000);
+      expect(await connect().get("trial")).toBeNull();
     }, 60_000);`,
 };
 

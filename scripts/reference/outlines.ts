@@ -172,7 +172,7 @@ export const outlines: readonly Outline[] = [
         sections: {
           "Start a cluster": "startCluster",
           "Control the cluster": "TestCluster",
-          "In Cloudflare's Vitest plugin": "reset",
+          "In Cloudflare's Vitest plugin": "reset advance",
         },
       },
     ],

@@ -14,6 +14,7 @@ import { type Consistency, internalPath, maxAttemptMs, type MemberSpecification 
 import { encodeJson, parseJson } from "../../support/json/json.ts";
 import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../../node/protocol/membership.ts";
 import { isOwnLimit } from "../../node/protocol/platform-refusals.ts";
+import { inPlugin, isInVitestPlugin } from "../../support/platform/known-data.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { estimateRoundTripMs, type Location, locationOf, remoteness } from "../../support/platform/distances.ts";
 import { Deadline, pause } from "../../support/time/time.ts";
@@ -80,6 +81,8 @@ export class NodeClient {
   readonly failures: FailureReports;
   private readonly askMonitor: AskMonitor | undefined;
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
+  /** Only in Cloudflare's vitest plugin: the number of resets before these views. */
+  private resets = isInVitestPlugin() ? inPlugin().resets : undefined;
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
   private probeEndsMs = 0;
@@ -112,6 +115,11 @@ export class NodeClient {
   }
 
   view({ group }: Pick<Target, "group">): GroupView {
+    // A view would ignore the leaders of a group that has begun again at its first term.
+    if (this.resets !== undefined && this.resets !== inPlugin().resets) {
+      this.resets = inPlugin().resets;
+      this.views.clear();
+    }
     return this.views.ensure(group, () => new GroupView((sinceMs) => this.backlog.mayHold(group, sinceMs)));
   }
 

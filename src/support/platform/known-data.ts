@@ -23,14 +23,31 @@ export function mayRememberData(): boolean {
   return !isInVitestPlugin();
 }
 
-/**
- * Returns the ids of the nodes that have started in the plugin since the last reset. The next reset needs them to find
- * the nodes that have left memory. The map is a global, because the plugin can load the library's modules again while
- * the nodes keep their data.
- */
-export function nodesToReset(): Map<string, unknown> {
-  const globals = globalThis as Record<symbol, Map<string, unknown> | undefined>;
-  return (globals[Symbol.for("durable-raft.nodesToReset")] ??= new Map<string, unknown>());
+/** The clock of `durable-raft/testing` in the plugin. */
+export interface PluginClock {
+  /** Takes the object of a node, during its constructor, with the platform's context and the one that the node uses. */
+  adopt(object: object, given: DurableObjectState, own: DurableObjectState): void;
+  /** @param restart ends the instance of an object, and returns a new stub */
+  advance(
+    ms: number,
+    namespaces: ReadonlyMap<string, DurableObjectNamespace>,
+    restart: (id: DurableObjectId) => Promise<DurableObjectStub | undefined>,
+  ): Promise<void>;
+  reset(): void;
+}
+
+interface InPlugin {
+  /** The ids of the nodes that have started since the last reset, which needs them to find those that have left memory. */
+  readonly nodes: Map<string, DurableObjectId>;
+  /** How often a test has deleted all data. */
+  resets: number;
+  clock?: PluginClock;
+}
+
+/** What the nodes share with the tests. It is a global, because the plugin can load the library's modules again while the nodes keep their data. */
+export function inPlugin(): InPlugin {
+  const globals = globalThis as Record<symbol, InPlugin | undefined>;
+  return (globals[Symbol.for("durable-raft.inPlugin")] ??= { nodes: new Map(), resets: 0 });
 }
 
 /** A cache that stays empty where the isolate may not remember data. */

@@ -7,43 +7,29 @@
  * new bundles.
  */
 
+import { Advances } from "../emulator/clock/advances.ts";
 import { type ClockState, stateGlobal } from "../emulator/clock/state.ts";
 import { type Address, control } from "./control.ts";
 import type { LocalCluster } from "./local-cluster.ts";
 import { hostOf, type Project } from "./project.ts";
-
-/**
- * The most timers at which one advance stops. The remaining time then passes in one jump. Each stop takes a commit. An
- * hourly alarm has 744 stops in a month, but an alarm for each second would delay a test for hours.
- */
-const maxStops = 1000;
-const maxAdvanceMs = 100 * 366 * 86_400_000;
 
 export class TestClock {
   /**
    * The saved clocks: first that of the Worker with the nodes, then that of the main Worker if the two Workers differ.
    */
   private states: readonly ClockState[] = [];
-  private lastAdvance: Promise<unknown> = Promise.resolve();
+  private readonly advances = new Advances();
 
   nowMs(): number {
     return Date.now() + (this.states[0]?.aheadMs ?? 0);
   }
 
-  async advance(cluster: LocalCluster, ms: number): Promise<void> {
-    if (typeof ms !== "number" || !(ms >= 0 && ms <= maxAdvanceMs)) {
-      const given = typeof ms === "number" ? ms : JSON.stringify(ms);
-      throw new RangeError(`advance() takes a number of milliseconds from 0 to 100 years, not ${given}`);
-    }
-    const advanced = this.lastAdvance.then(async () => {
-      try {
-        await pass(cluster, Math.ceil(ms));
-      } finally {
-        await this.save(cluster);
-      }
-    });
-    this.lastAdvance = advanced.catch(() => undefined);
-    await advanced;
+  advance(cluster: LocalCluster, ms: number): Promise<void> {
+    return this.advances.pass(
+      ms,
+      (byMs) => jump(cluster, byMs),
+      () => this.save(cluster),
+    );
   }
 
   /**
@@ -63,16 +49,6 @@ export class TestClock {
       return { ...one, worker: { ...one.worker, script: `globalThis.${stateGlobal} = ${state};${one.worker.script}` } };
     };
     return { ...restore(project), others: (project.others ?? []).map(restore) };
-  }
-}
-
-/** Stops at each timer of a replicated object, so that an alarm sees its own time, and can set the next one. */
-async function pass(cluster: LocalCluster, ms: number): Promise<void> {
-  let nextInMs = await jump(cluster, 0);
-  for (let leftMs = ms, stops = 0; leftMs > 0; stops += 1) {
-    const byMs = stops < maxStops ? Math.min(leftMs, nextInMs) : leftMs;
-    nextInMs = await jump(cluster, byMs);
-    leftMs -= byMs;
   }
 }
 

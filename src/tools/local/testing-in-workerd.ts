@@ -5,9 +5,14 @@
  * for tests in Node too. So the cluster's modules are loaded only when a test starts one.
  */
 
+import { isInVitestPlugin } from "../../support/platform/known-data.ts";
+import { installClock } from "../emulator/clock/plugin.ts";
 import type * as testing from "./testing.ts";
 
+export { advance } from "./plugin-advance.ts";
 export { reset } from "./plugin-reset.ts";
+
+if (isInVitestPlugin()) installClock();
 
 const loadAndStart: typeof testing.startCluster = async (options) => {
   // No bundler may follow this import.

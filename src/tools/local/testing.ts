@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../../client/index.ts";
-import { readMembers } from "../../support/settings/env.ts";
+import { placementError, readMembers } from "../../support/settings/env.ts";
 import { requireNode } from "../shared/node-version.ts";
 import { buildProjects } from "./built.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
@@ -17,6 +17,7 @@ import { print, warnOfSettings } from "./start-messages.ts";
 import { TestClock } from "./test-clock.ts";
 import { UsedGroups } from "./used-groups.ts";
 
+export { advance } from "./plugin-advance.ts";
 export { reset } from "./plugin-reset.ts";
 
 export interface TestClusterOptions {
@@ -194,7 +195,7 @@ function printSlips(line: string): void {
   if (/"event":"(?:start_failed|timer_stuck|write_refused)"/.test(line)) print(line);
 }
 
-/** Throws if the Worker does not compile. */
+/** Throws if the Worker does not compile, or if a deployment would refuse its members. */
 async function build(options: TestClusterOptions): Promise<Release> {
   const { config = null, env, network = false, token, onLog = printSlips } = options;
   if (config === null && options.workers !== undefined) {
@@ -205,8 +206,14 @@ async function build(options: TestClusterOptions): Promise<Release> {
     : buildProjects({ file: resolve(config), workers: options.workers, environment: env }, { network, clock: true }));
   const host = hostOf(project);
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
-  for (const warning of warnOfSettings({ ...host.worker.variables, ...options.vars })) print(warning);
-  const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] ?? host.members });
+  // The nodes get the members without the slips for which a deployment would create no group.
+  for (const { worker } of [project, ...(project.others ?? [])]) {
+    const misplaced = placementError({ ...worker.variables, ...options.vars });
+    if (misplaced !== null) throw misplaced;
+  }
+  const configured = { ...host.worker.variables, ...options.vars };
+  for (const warning of warnOfSettings(configured)) print(warning);
+  const members = readMembers(configured);
   return { options, project, settings: { members, variables, onLog, isCalm: true } };
 }
 

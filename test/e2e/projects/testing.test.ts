@@ -232,3 +232,10 @@ test.each([
   write.mockRestore();
   expect(printed).toContain(`has ${place}, which has no effect`);
 });
+
+test.each([
+  [{ RAFT_MEMBERS: [{ id: "n1", location: "weur" }] }, "RAFT_MEMBERS[0].location is unknown"],
+  [{ RAFT_MEMBERS: [{ id: "n1", locationHint: "eur" }] }, "RAFT_MEMBERS[0].locationHint must be one of"],
+])("refuses %j, for which a deployment creates no group", async (vars, message) => {
+  await expect(startCluster({ config: null, vars })).rejects.toThrow(message);
+});

@@ -7,9 +7,11 @@
 import { nodeBindings } from "../emulation.ts";
 import { routes } from "../live/worker.ts";
 import { jump } from "./jump.ts";
-import { clockState } from "./wall-clock.ts";
+import { clockState, setClocksAhead } from "./wall-clock.ts";
 
 export { classWithClock, nodeWithClock } from "./objects.ts";
+
+setClocksAhead();
 
 export function addClockRoutes(): void {
   routes.set("GET test-clock", () => Response.json(clockState));

@@ -8,7 +8,7 @@
  */
 
 import { objectName } from "../../../node/protocol/calls.ts";
-import { nodeClocks, reportAddress, type TimeReport, wakeAddress } from "./objects.ts";
+import { nodeClocks, reportAddress, type TimeReport, wakeAddress } from "./node-time.ts";
 import type { KnownNode } from "./state.ts";
 import { clockState } from "./wall-clock.ts";
 
