@@ -183,7 +183,7 @@ export class NodeSql implements Sql {
     const before = isRead ? 0 : this.totalChanges();
     const rows = allRows(prepared.statement, values, isRead).map((row) => rowOf(prepared, row) as Row);
     this.observer?.ran(this, text, bindings, rows.length);
-    return new Cursor(rows, isRead ? 0 : this.totalChanges() - before, this.openCursors);
+    return new Cursor(rows, isRead ? 0 : this.totalChanges() - before, this.openCursors) as unknown as SqlCursor<Row>;
   }
 
   /** Stands in for the open cursors, whose rows are already read: SQLite drops no table or index beside an active statement. */
@@ -225,7 +225,8 @@ export class NodeSql implements Sql {
 }
 
 /** Its `rowsWritten` omits indexes, and it has no `rowsRead`. `RowMeter` counts both as the platform does. */
-class Cursor<Row extends SqlRow> implements SqlCursor<Row> {
+/** Has only the members that the library uses. */
+class Cursor<Row extends SqlRow> {
   readonly rowsWritten: number;
   private readonly rows: Row[];
   private readonly open: Set<object>;

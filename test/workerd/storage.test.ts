@@ -151,7 +151,7 @@ test("a put of a cached key costs one billed row and one for the batch, even wit
         const cursor = sql.exec<never>(statement, ...values);
         const all = cursor.toArray();
         written += cursor.rowsWritten;
-        return { toArray: () => all, [Symbol.iterator]: () => all.values(), rowsWritten: cursor.rowsWritten };
+        return { toArray: () => all, [Symbol.iterator]: () => all.values(), rowsWritten: cursor.rowsWritten } as never;
       },
     };
     const counted = new StoreOver({ sql: counting, transaction: (body) => body() }, {});

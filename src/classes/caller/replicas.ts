@@ -29,7 +29,7 @@ import {
 import type { IfKnown, Wrapped, WrappedInstance } from "../replicate.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { type ReplicaConnections, stubOf } from "./stub.ts";
-import type { Stubbed } from "./stubbed.ts";
+import type { Pipelined, Whole } from "./stubbed.ts";
 
 /**
  * A replicated object, as its callers see it: with the methods of its class. Like the platform's stub, it keeps the
@@ -42,9 +42,12 @@ export type ReplicaMethods<Class> = {
   readonly [
     Name in Exclude<keyof Class, keyof Replicated> as Class[Name] extends (...args: never) => unknown ? Name : never
   ]: Class[Name] extends (...args: infer Args) => infer Result
-    ? (...args: Args) => Promise<Class extends Replicated ? Awaited<Result> : Stubbed<Awaited<Result>>>
+    ? (...args: Args) => Returned<Class, Awaited<Result>>
     : never;
 };
+
+type Returned<Class, Result> = Promise<Class extends Replicated ? Result : Whole<Result>> &
+  (Class extends Replicated ? unknown : Pipelined<Result>);
 
 export interface Replicas<Class> {
   /** The object of this name, which its first call creates. Any text is a name, except that of an id of this class. */

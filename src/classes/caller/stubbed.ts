@@ -15,11 +15,21 @@ type Copied =
   | ReadableStream;
 type Data = Copied | readonly Data[] | { readonly [name: string]: Data };
 
+/** A whole result. If it has stubs, `using` disposes them all. */
+export type Whole<Value> = Value extends Rpc.Stubable | Stubbed<Value> ? Stubbed<Value> : Stubbed<Value> & Disposable;
+
+/** What the promise of a result with stubs has beside its own members: those of the result, as in `library.shelf().size()`. */
+export type Pipelined<Value> = [Value] extends [Stubbed<Value>]
+  ? unknown
+  : [Value] extends [object]
+    ? Omit<Rpc.Provider<Value>, keyof Promise<unknown>>
+    : unknown;
+
 /**
  * Each method of a stub returns a promise, so that `if (session.isAdmin())` does not compile. Unlike the platform's
  * type, this one leaves data as its class declares it, also if that has `unknown` or recursive parts.
  */
-export type Stubbed<Value> = unknown extends Value
+type Stubbed<Value> = unknown extends Value
   ? Value
   : Value extends Copied | { readonly [Rpc.__RPC_STUB_BRAND]: unknown }
     ? Value

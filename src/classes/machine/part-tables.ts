@@ -6,7 +6,7 @@
  */
 
 import type { Value } from "../../support/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
+import { emptyCursor, type Sql, type SqlCursor, type SqlRow } from "../../support/sql/sql.ts";
 
 const names = ["attendance", "effects", "imports", "messages", "pieces", "presence", "schedules", "targets"].map(
   (name) => `replicated_${name}`,
@@ -47,7 +47,7 @@ export class PartTables implements Sql {
     if (statement.startsWith("INSERT")) this.create();
     if (this.exist) return this.recorded.exec(statement, ...values);
     if (statement.startsWith("CREATE")) this.definitions.push(statement);
-    return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+    return emptyCursor();
   }
 
   create(): void {

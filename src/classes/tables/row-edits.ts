@@ -11,7 +11,7 @@ import { parentsFirst } from "../../support/sql/definitions.ts";
 import { compareKey, listed, quoted } from "../../support/sql/table-shape.ts";
 import { type Exact, insertExact, maxValues, placeholderOf } from "../../support/sql/exact.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
-import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
+import { emptyCursor, type Sql, type SqlCursor, type SqlRow } from "../../support/sql/sql.ts";
 import { modeTable } from "./fence.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { refersToItself, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
@@ -55,7 +55,7 @@ export class ChangeList implements Sql {
       this.textLength += statement.length;
     }
     this.changes.push(changeOf(known ?? statement, values));
-    return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+    return emptyCursor();
   }
 
   insert({ table, columns }: TableEdits, rows: readonly Row[]): void {

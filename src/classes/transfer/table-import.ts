@@ -15,7 +15,7 @@ import { settingSequence, withKeyIndexes } from "../../support/sql/definitions.t
 import { decodePage } from "../../support/sql/page-codec.ts";
 import { quoted, readShape, type SchemaEntry, toRead } from "../../support/sql/table-shape.ts";
 import { type Exact, insertExact } from "../../support/sql/exact.ts";
-import type { Sql } from "../../support/sql/sql.ts";
+import { emptyCursor, type Sql } from "../../support/sql/sql.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../support/sql/key-ranges.ts";
@@ -372,7 +372,7 @@ function insertsOf(
   const sql: Sql = {
     exec: (statement, ...values) => {
       inserts.push(changeOf(statement + upsert, values));
-      return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+      return emptyCursor();
     },
   };
   insertExact(sql, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT OR ABORT" }, rows);

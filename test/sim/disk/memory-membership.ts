@@ -1,6 +1,6 @@
 /** The membership of a node with storage in memory. */
 
-import type { Sql, SqlCursor, SqlRow } from "../../../src/support/sql/sql.ts";
+import { emptyCursor, type Sql } from "../../../src/support/sql/sql.ts";
 import {
   MembershipStorage,
   type Retirement,
@@ -12,11 +12,7 @@ import type { Cells } from "./cells.ts";
 
 /** Replaces the SQL tables of the real class. No code uses them here. */
 const noSql: Sql = {
-  exec: <Row extends SqlRow>(): SqlCursor<Row> => ({
-    toArray: () => [],
-    rowsWritten: 0,
-    [Symbol.iterator]: () => [][Symbol.iterator](),
-  }),
+  exec: emptyCursor,
 };
 
 export class MemoryMembership extends MembershipStorage {

@@ -19,7 +19,7 @@ export function countedStore(): { store: StoreOver; rowsOf: (work: () => unknown
         rows += found.length;
         return found;
       };
-      return { toArray, [Symbol.iterator]: () => toArray().values(), rowsWritten: 0 };
+      return { toArray, [Symbol.iterator]: () => toArray().values(), rowsWritten: 0 } as never;
     },
   };
   const store = new StoreOver({ sql: counting, transaction: (body) => sql.transaction(body) }, {});

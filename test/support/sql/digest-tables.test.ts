@@ -8,7 +8,7 @@ import {
   readExactShape,
   readShapes,
 } from "../../../src/support/sql/digest-tables.ts";
-import type { Sql, SqlRow } from "../../../src/support/sql/sql.ts";
+import { emptyCursor, type Sql, type SqlRow } from "../../../src/support/sql/sql.ts";
 import { NodeSql } from "../node-sql.ts";
 
 const tables = ["pairs", "empty", "files"];
@@ -73,7 +73,7 @@ test("covers a column __proto__, which the platform's rows can't have as a field
     exec: <Row extends SqlRow>(...args: Parameters<Sql["exec"]>) => {
       const rows = sql.exec<Row>(...args).toArray();
       for (const row of rows) Reflect.deleteProperty(row, "__proto__");
-      return Object.assign(rows, { toArray: () => rows, rowsWritten: 0 });
+      return Object.assign(emptyCursor<Row>(), { toArray: () => rows, [Symbol.iterator]: () => rows.values() });
     },
   };
   sql.exec("CREATE TABLE odd (__proto__ INTEGER PRIMARY KEY)");
