@@ -17,6 +17,7 @@ import { forwardedHeader } from "./caller/forward.ts";
 import { callLibrary, type ReplicaConnections, stubOf } from "./caller/stub.ts";
 import { ClassObject } from "./class-object.ts";
 import { circumstances, nodeEnvironment } from "./calls/deployment.ts";
+import { EffectBindings } from "./effects/effect-bindings.ts";
 import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
 import { cancelingRetry } from "./effects/schedules.ts";
@@ -65,6 +66,7 @@ export class ClassHost<Started extends Engine = Engine> {
   readonly node: ClassObject;
   readonly access: Access;
   readonly engine: Started;
+  readonly bindings: EffectBindings;
   /**
    * The class's `ctx.storage.sql`. A class can keep it in a field, because it always reaches the tables of the present
    * call.
@@ -114,7 +116,10 @@ export class ClassHost<Started extends Engine = Engine> {
     endLostRun();
     requireNamed(ctx);
     this.definition = definition;
-    this.env = nodeEnvironment(ctx.id, Object.fromEntries(Object.entries(env).map(([name, one]) => [name, real(one)])));
+    const realEnv = Object.fromEntries(Object.entries(env).map(([name, one]) => [name, real(one)]));
+    this.env = nodeEnvironment(ctx.id, realEnv);
+    const nodeId = ctx.id.name?.split("/")[1] ?? "";
+    this.bindings = new EffectBindings(realEnv, this.env.RAFT_NODE, nodeId, (call) => this.node.budget.run("", call));
     // A test can change this variable without a restart. Callers read it at each call, and the node must agree with them.
     Object.defineProperty(this.env, "RAFT_MAINTENANCE", { get: () => (env as Env).RAFT_MAINTENANCE });
     this.group = ctx.id.name?.split("/")[0] ?? "";
@@ -388,7 +393,7 @@ export class ClassHost<Started extends Engine = Engine> {
     const [{ storage }, { budget }] = [this.own, node];
     const limitedEnv = { ...env, RAFT_NODE: node.namespace };
     const leads = (): boolean => node.isLeader;
-    const effects = new EffectRunner(effectHost(limitedEnv, this.group, budget, leads));
+    const effects = new EffectRunner(effectHost(limitedEnv, this.bindings, this.group, budget, leads));
     node.isWorking = () => effects.isWorking || this.instances.writer?.isInAlarm === true;
     const leftCalls = new LeftCalls(
       (namespace) => (namespace === env.RAFT_NODE ? limitedEnv.RAFT_NODE : budget.limit(namespace)),
@@ -428,6 +433,7 @@ export class ClassHost<Started extends Engine = Engine> {
       circumstances: () => circumstances(env),
       failed: (method, error) => this.report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.report("effect_failed", { effect, reason }),
+      confirmEffects: () => this.bindings.confirm(),
       callQueue: () => leftCalls,
       makeEffects: (queue) => effects.check(queue),
     };

@@ -10,10 +10,10 @@ import { DurableObject } from "cloudflare:workers";
 import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
-import { type Effect, requireBindings } from "./effects/effect.ts";
+import type { Effect } from "./effects/effect.ts";
 import { keepHandler, readsError, taken } from "./instance/class-members.ts";
 import { hibernationError } from "./base/hibernation.ts";
-import type { CommandContext } from "./base/parts.ts";
+import type { Clock, CommandContext } from "./base/parts.ts";
 import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
 import { holdWaysOut } from "./sandbox/ways-out.ts";
@@ -97,7 +97,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * Creates the tables of version 1. Do not change it later: use `onMigrate`. By default it runs what the constructor has passed
    * to `blockConcurrencyWhile`, such as a migrator.
    *
-   * This method and `onMigrate` can set the alarm, but can't use `schedule`, `after` or `send`.
+   * This method and `onMigrate` can set the alarm and use `schedule`. To use `after` or `send`, schedule a method.
    */
   protected onCreate(): unknown {
     return this.#runCallbacks();
@@ -138,8 +138,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   /** Define it to use `ctx.storage.setAlarm`. It then runs as a call, on one node. */
-  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
-    if (!this.#host.access.isClassCode) await this.#host.node.alarm(info);
+  override alarm(info?: AlarmInvocationInfo): void | Promise<void> {
+    return this.#host.access.isClassCode ? Promise.resolve() : this.#host.node.alarm(info);
   }
 
   /** @hidden */
@@ -180,27 +180,27 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * @returns an id for `unschedule`
    */
   protected schedule(when: Date | number, method: string, ...args: readonly unknown[]): number {
-    const { parts, command } = this.#recording("schedule");
+    const { parts, clock } = this.#planning("schedule");
     this.#requireMethod(method);
-    return parts.schedules.add(when, method, args, command);
+    return parts.schedules.add(when, method, args, clock);
   }
 
   /** Cancels a method that `schedule` has planned. Returns false if it has already succeeded or was cancelled. */
   protected unschedule(id: number): boolean {
-    return this.#recording("unschedule").parts.schedules.remove(id);
+    return this.#planning("unschedule").parts.schedules.remove(id);
   }
 
   /**
    * Makes an effect outside of this object after the call has taken effect: a request to a URL, a message to a queue, or a
-   * call of another Worker or of another replicated object. If the call throws, nothing happens. An effect can happen more
-   * than once, always with the same id.
+   * call of another Worker, a replicated object, a state machine or the store. If the call throws, nothing happens. The last
+   * three take effect once. The others can happen more than once, always with the same id.
    *
    * @returns the id of the effect: the header `Idempotency-Key` of its request
    */
   protected after(effect: Effect): string {
     const { parts, command } = this.#recording("after");
     if (effect.then !== undefined) this.#requireMethod(effect.then);
-    requireBindings(effect, this.env as object);
+    this.#host.bindings.require(effect);
     return parts.effects.add(effect, command);
   }
 
@@ -258,9 +258,16 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   /** What the present call can ask for. */
   #recording(name: string): Pick<Scope, "parts"> & { readonly command: CommandContext } {
-    const { parts, command } = this.#host.access.present(`${name}()`);
+    const { parts, command, changes } = this.#host.access.present(`${name}()`);
     if (command !== undefined) return { parts, command };
-    return this.#host.access.refuse(`${name}() can only be used during a replicated call that may write.`);
+    const advice = changes === "tables" ? " In onCreate() or onMigrate(), schedule a method that uses it." : "";
+    return this.#host.access.refuse(`${name}() can only be used during a replicated call that may write.${advice}`);
+  }
+
+  /** The same for schedules, which a migration can have too. */
+  #planning(name: string): Pick<Scope, "parts"> & { readonly clock: Clock } {
+    const { parts, clock, changes } = this.#host.access.present(`${name}()`);
+    return { parts, clock: changes === "tables" && clock !== undefined ? clock : this.#recording(name).command };
   }
 
   #requireMethod(name: unknown): void {

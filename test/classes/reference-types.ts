@@ -2,7 +2,15 @@
 
 import type { DurableObject, RpcTarget } from "cloudflare:workers";
 import { expectTypeOf } from "vitest";
-import { type Replica, type Replicated, replicas, replicate } from "../../src/index.ts";
+import {
+  type Replica,
+  Replicated,
+  ReplicatedObject,
+  replicas,
+  replicate,
+  type Sql,
+  type StateMachine,
+} from "../../src/index.ts";
 
 type Json = string | number | null | Json[] | { [name: string]: Json };
 
@@ -83,4 +91,62 @@ declare class Box<Value> extends Replicated {
 
 export async function generic<Value>(box: Replica<Box<Value>>): Promise<Value> {
   return await box.take();
+}
+
+declare class PlainLibrary extends DurableObject {
+  open(): Session;
+  visit(): Promise<{ greeting: string; session: Session }>;
+  list(): Session[];
+  find(name: string): { session: Session } | null;
+}
+
+class Library extends replicate(PlainLibrary) {}
+
+/** Each line must compile with the platform's stub, and with each of ours. */
+export async function likePlain(
+  plain: DurableObjectNamespace<PlainLibrary>,
+  bound: DurableObjectNamespace<Library>,
+): Promise<unknown> {
+  const twins = [plain.getByName("a"), replicas(bound).getByName("a"), replicas(bound).get("a")] as const;
+  const use = async (library: (typeof twins)[number]): Promise<unknown[]> => {
+    using visit = await library.visit();
+    using session = await library.open();
+    using list = await library.list();
+    using found = await library.find("a");
+    expectTypeOf(library.open()).not.toHaveProperty("isOwner");
+    return [
+      (await library.open().isAdmin()) satisfies boolean,
+      (await library.visit().session.isAdmin()) satisfies boolean,
+      (await library.visit().greeting) satisfies string,
+      (await visit.session.isAdmin()) satisfies boolean,
+      (await list[0]?.isAdmin()) satisfies boolean | undefined,
+      (await found?.session.isAdmin()) satisfies boolean | undefined,
+      session,
+    ];
+  };
+  return use;
+}
+
+export class Ringing extends Replicated {
+  override alarm(): void {
+    const body = new URLSearchParams({ amount: "5" });
+    this.after({ fetch: new URL("https://example.com"), method: "POST", headers: new Headers(), body });
+  }
+}
+
+export class RingingLater extends Replicated {
+  override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    await this.ctx.storage.put("retries", info?.retryCount);
+  }
+}
+
+export abstract class Counting extends ReplicatedObject {
+  count(sql: Sql | SqlStorage): number {
+    const exec = (text: string) => (sql satisfies Sql).exec<{ count: number }>(text);
+    return (
+      exec("SELECT 1 AS count").one().count + [...exec("SELECT 1").raw()].length + exec("SELECT 1").columnNames.length
+    );
+  }
+
+  protected abstract override createStateMachine(sql: Sql): StateMachine;
 }

@@ -227,6 +227,8 @@ export interface ReplicatedClass extends Transactions {
   effectGivenUp(id: string, reason: string): void;
   /** Called after commands were applied. The leader makes the effects. */
   makeEffects(queue: EffectQueue): void;
+  /** See `EffectBindings.confirm`. */
+  confirmEffects?(): Promise<boolean> | null;
   /** Takes the calls of replicated objects that methods have left. */
   callQueue?(): CallQueue;
   /** Handles the connections of clients that end at this node. */

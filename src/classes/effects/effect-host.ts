@@ -11,6 +11,7 @@ import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { Backoff } from "../../support/time/time.ts";
 import { encodePartCommand } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
+import type { EffectBindings } from "./effect-bindings.ts";
 import { tryEffect } from "./effect-maker.ts";
 import type { EffectHost } from "./effect-runner.ts";
 import { type Attempt, type DueEffect, encodeAttempts } from "./effects.ts";
@@ -24,7 +25,13 @@ const firstPauseMs = 1000;
 const maxPauseMs = 30_000;
 
 /** @param group the name of the object */
-export function effectHost(env: Env, group: string, budget: CallBudget, leads: () => boolean): EffectHost {
+export function effectHost(
+  env: Env,
+  bindings: EffectBindings,
+  group: string,
+  budget: CallBudget,
+  leads: () => boolean,
+): EffectHost {
   /** Goes on until the report is stored, because without it the effects would happen again. */
   const report = async (attempts: readonly Attempt[]): Promise<boolean> => {
     const command = encodePartCommand(partNumbers.effects, encodeAttempts(attempts));
@@ -39,12 +46,14 @@ export function effectHost(env: Env, group: string, budget: CallBudget, leads: (
     }
     return false;
   };
-  const make = (due: DueEffect): Promise<Attempt> => {
+  const make = async (due: DueEffect): Promise<Attempt> => {
+    const { env: bound } = bindings;
     const name = "object" in due.effect ? due.effect.object : "";
-    const binding: unknown = Object.hasOwn(env, name) ? Reflect.get(env, name) : undefined;
-    if (typeof binding !== "object" || binding === null) return budget.run("", () => tryEffect(due, env));
-    // A call of a replicated object asks several nodes.
-    return tryEffect(due, { ...env, [name]: budget.limit(binding as DurableObjectNamespace) });
+    const binding: unknown = Object.hasOwn(bound, name) ? Reflect.get(bound, name) : undefined;
+    if (typeof binding !== "object" || binding === null) return await budget.run("", () => tryEffect(due, bound));
+    // A call of a group asks several nodes.
+    const limited = { ...bound, [name]: budget.limit(binding as DurableObjectNamespace) };
+    return await tryEffect(due, limited, await bindings.kindOf(name));
   };
   return {
     leads,

@@ -6,14 +6,21 @@
  */
 
 import { isClosedObjectError } from "../../group/base/maintenance.ts";
-import { ApiError } from "../../group/base/errors.ts";
+import { ApiError, type ErrorCode, statusOfCode } from "../../group/base/errors.ts";
+import type { BindingKind } from "../../group/base/monitor.ts";
+import { groupTarget } from "../../group/base/target.ts";
+import { keyKeptMs } from "../../group/client/call-keys.ts";
+import { proposalOf, propose, query } from "../../group/client/machine-calls.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory/memory.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { measure } from "../../support/memory/size.ts";
 import { maxJsonLength } from "../codec/bounded-json.ts";
 import { isLibraryMethod, needsDeploy, noSuchMethod } from "../codec/call-codec.ts";
 import { classTarget, effectHosts } from "../calls/deployment.ts";
 import { groupEnvironment } from "../../group/client/binding-clients.ts";
-import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
+import type { FetchAnswer, ObjectEffect, PlainRequest, QueueEffect, ServiceEffect, StoreEffect } from "./effect.ts";
+import { mismatchOf, storeOf } from "./effect-bindings.ts";
+import { keyedArguments } from "./store-calls.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
 import { ensureName, withName, write } from "../calls/object-calls.ts";
@@ -39,15 +46,19 @@ const freeAnswerBytes = 64 * 1024;
  */
 const triesInConflict = 5;
 /**
- * A called replicated object keeps its result for this long after the effect's deadline, to recognize a repetition.
+ * A called replicated object or state machine keeps its result for this long after the effect's deadline, to recognize a repetition.
  * Other nodes may have begun a try before the deadline, and the clocks of callers differ.
  */
 const keptLongerMs = 3_600_000;
 
-/** Never throws. */
-export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
+/**
+ * Never throws.
+ *
+ * @param bound the kind of the binding that an `ObjectEffect` names, if it is known
+ */
+export async function tryEffect(due: DueEffect, env: object, bound?: BindingKind): Promise<Attempt> {
   const { target, number, id } = due;
-  const { kind, value } = await outcomeOf(due, env).catch((error: unknown): Outcome => ({
+  const { kind, value } = await outcomeOf(due, env, bound).catch((error: unknown): Outcome => ({
     kind: "failed",
     value: thrownText(error).slice(0, 1000),
   }));
@@ -65,14 +76,23 @@ function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | 
   }
 }
 
-function outcomeOf({ effect, id, endsMs, tries }: DueEffect, env: object): Promise<Outcome> {
-  if ("fetch" in effect) return request(effect, id, tries, env);
-  if ("queue" in effect) return send(effect, env);
-  if ("service" in effect) return callService(effect, env);
-  return callObject(effect, id, endsMs, env);
+async function outcomeOf({ effect, id, endsMs, tries }: DueEffect, env: object, bound?: BindingKind): Promise<Outcome> {
+  if ("fetch" in effect) return await request(effect, id, tries, env);
+  if ("service" in effect) return await callService(effect, env);
+  // Either of these can also have the field `queue` (`asStored`).
+  if (!("store" in effect || "object" in effect)) return await send(effect, env);
+  // The target may have forgotten an earlier try, and would make the call again.
+  if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
+  if ("store" in effect) return await callStore(effect, id, env);
+  const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
+  if (namespace === undefined) return missing(effect.object);
+  const refusal = mismatchOf(effect, bound);
+  if (refusal !== null) return { kind: "threw", value: refusal };
+  const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
+  return await (bound === "machine" ? callMachine : callObject)(effect, id, keptMs, groupEnvironment(namespace, env));
 }
 
-async function request(effect: FetchEffect, id: string, tries: number, env: object): Promise<Outcome> {
+async function request(effect: PlainRequest, id: string, tries: number, env: object): Promise<Outcome> {
   const refusal = hostRefusal(effect.fetch, effectHosts(env));
   if (refusal !== null) return impossible(refusal);
   const missingSecret = Object.values(effect.secretHeaders ?? {}).find(
@@ -101,7 +121,7 @@ async function readOutcome(response: Response, tries: number): Promise<Outcome> 
 
 /** Null for a request that can't be built. */
 function initOf(
-  { fetch: url, method = "GET", body, ...effect }: FetchEffect,
+  { fetch: url, method = "GET", body, ...effect }: PlainRequest,
   id: string,
   env: object,
 ): RequestInit | null {
@@ -166,15 +186,42 @@ async function callService({ service, call, args = [] }: ServiceEffect, env: obj
   return { kind: "returned", value: await inTime(Promise.resolve(binding[call]?.(...args))) };
 }
 
+async function callStore(effect: StoreEffect, id: string, env: object): Promise<Outcome> {
+  let store: Record<string, (...given: readonly unknown[]) => unknown>;
+  try {
+    store = storeOf(effect, env)() as typeof store;
+  } catch (error) {
+    return { kind: "threw", value: error };
+  }
+  return await settled(inTime(Promise.resolve(store[effect.call]?.(...keyedArguments(effect, id)))));
+}
+
+function callMachine({ name, call, args = [] }: ObjectEffect, id: string, keptMs: number, env: Env): Promise<Outcome> {
+  const target = { ...groupTarget(env, name, timeoutMs), hasFewCalls: true };
+  if (call === "query") return settled(query(target, args[0]));
+  const { key, ...proposal } = proposalOf(args[0], args[1]);
+  return settled(propose(target, { ...proposal, key: key ?? id }, Math.max(keptMs, key === null ? 0 : keyKeptMs)));
+}
+
+/** An error of the store or of a state machine is the result, unless another try may succeed. */
+async function settled(call: Promise<unknown>): Promise<Outcome> {
+  try {
+    return { kind: "returned", value: await call };
+  } catch (error) {
+    // With an old compatibility date, RPC delivers only the message, which begins with the code.
+    const { message = "", code = /^\w+(?=: )/.exec(message)?.[0] } = error as Partial<ApiError>;
+    const status = statusOfCode(code as ErrorCode);
+    if ((status < 500 && status !== 429) || code === "command_failed" || code === "read_failed") {
+      return { kind: "threw", value: error };
+    }
+    throw error;
+  }
+}
+
 /** Its result is final, also if the method threw. An object whose migration has failed gets it again. */
-async function callObject(effect: ObjectEffect, id: string, endsMs: number, env: object): Promise<Outcome> {
-  const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
-  if (namespace === undefined) return missing(effect.object);
+async function callObject(effect: ObjectEffect, id: string, keptMs: number, env: Env): Promise<Outcome> {
   if (isLibraryMethod(effect.call)) return { kind: "threw", value: noSuchMethod(effect.call) };
-  // The object may have forgotten an earlier try, and would make the call again.
-  if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
-  const target = classTarget(groupEnvironment(namespace, env), await groupOf(effect.name), timeoutMs);
-  const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
+  const target = classTarget(env, await groupOf(effect.name), timeoutMs);
   const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
   try {
     const limited = { ...target, hasFewCalls: true };

@@ -7,6 +7,7 @@
  */
 
 import { hostRefusal } from "./allowed-hosts.ts";
+import { requireStoreCall, type StoreCall } from "./store-calls.ts";
 
 export interface EffectOptions {
   /** The method of this object that receives the `EffectResult`, once. */
@@ -18,13 +19,14 @@ export interface EffectOptions {
 /** A request to a URL of a host that `RAFT_EFFECT_HOSTS` in wrangler.toml lists. Its value is a `FetchAnswer`. */
 export interface FetchEffect extends EffectOptions {
   /** The URL. */
-  readonly fetch: string;
+  readonly fetch: string | URL;
   /** Default `GET`. */
   readonly method?: string;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>> | Iterable<readonly string[]>;
   /** Headers with secrets: the names of the deployment's variables that hold them. */
   readonly secretHeaders?: Readonly<Record<string, string>>;
-  readonly body?: string | Uint8Array;
+  /** `URLSearchParams` are sent as a form, as by `fetch`. */
+  readonly body?: string | ArrayBuffer | ArrayBufferView | URLSearchParams;
 }
 
 /** A message to a queue. It has no value. */
@@ -42,17 +44,41 @@ export interface ServiceEffect extends EffectOptions {
   readonly args?: readonly unknown[];
 }
 
-/** A call of a replicated object, which takes effect once. Its value is what the method returned. */
+/** A call of a replicated object or of a state machine, which takes effect once. Its value is what the method returned. */
 export interface ObjectEffect extends EffectOptions {
-  /** The name of the binding of the object's class. */
+  /** The name of the binding of the class. */
   readonly object: string;
-  /** The name of the object. */
+  /** The name of the object, or of the state machine's group. */
   readonly name: string;
+  /** A method of the object. For a state machine, `propose` or `query` of its {@link RaftGroup}. */
   readonly call: string;
   readonly args?: readonly unknown[];
 }
 
-export type Effect = FetchEffect | QueueEffect | ServiceEffect | ObjectEffect;
+/** A call of the key-value store, which takes effect once. Its value is what the method returned. Its `withinMs` is at most 23 hours. */
+export interface StoreEffect extends EffectOptions {
+  /**
+   * The name of a service binding to the entrypoint `Raft`, or `"Raft"` for that export of this Worker. If the Worker has
+   * no binding `RAFT`, that name means the export too.
+   */
+  readonly store: string;
+  /** The group, for the export. A binding has its group in its props. */
+  readonly group?: string;
+  /** A method of the entrypoint {@link Raft}. */
+  readonly call: StoreCall;
+  readonly args?: readonly unknown[];
+}
+
+export type Effect = FetchEffect | QueueEffect | ServiceEffect | ObjectEffect | StoreEffect;
+
+/** A `FetchEffect` as it is stored. */
+export interface PlainRequest extends FetchEffect {
+  readonly fetch: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | ArrayBuffer | ArrayBufferView;
+}
+
+export type PlainEffect = PlainRequest | Exclude<Effect, FetchEffect>;
 
 /** The response to a `FetchEffect`. */
 export interface FetchAnswer {
@@ -70,11 +96,40 @@ export type EffectResult<Value = unknown> =
    */
   | { readonly id: string; readonly ok: false; readonly error: Error; readonly givenUp: boolean };
 
+/** Converts the objects that `fetch` takes to data. */
+export function asPlain(effect: Effect): PlainEffect {
+  if (!("fetch" in effect)) return effect;
+  const { fetch: url, headers: given, body } = effect;
+  const plain = { ...effect, fetch: url instanceof URL ? url.href : url } as PlainRequest;
+  const isForm = body instanceof URLSearchParams;
+  if (!isForm && !(Symbol.iterator in Object(given))) return plain;
+  if (!(Symbol.iterator in Object(given))) requireHeaders(plain);
+  const headers = new Headers(given as HeadersInit | undefined);
+  if (isForm && !headers.has("content-type")) {
+    headers.set("content-type", "application/x-www-form-urlencoded;charset=UTF-8");
+  }
+  const joined = Object.fromEntries([...headers.keys()].map((name) => [name, headers.get(name) ?? ""]));
+  return { ...plain, headers: joined, ...(isForm && { body: body.toString() }) };
+}
+
 /**
- * Returns the effect's target: the host, queue, service or object that it goes to. Effects with the same target happen
+ * Returns the effect as it is stored. After a rollback, a leader of 0.10.0 would give up an effect for the store, and send
+ * one for a state machine in `RAFT_NODE` to its own class. With this field it tries a queue instead, fails, and keeps it.
+ */
+export function asStored(effect: PlainEffect): PlainEffect {
+  const isNew = "store" in effect || ("object" in effect && effect.object === "RAFT_NODE" && isMachineCall(effect));
+  return isNew ? { ...effect, queue: "RAFT_NODE" } : effect;
+}
+
+export function isMachineCall({ call }: ObjectEffect): boolean {
+  return call === "propose" || call === "query";
+}
+
+/**
+ * Returns the effect's target: the host, queue, service, object or store that it goes to. Effects with the same target happen
  * one after the other, in their order. For an invalid effect, throws a `TypeError` that says how to correct it.
  */
-export function targetOf(effect: Effect, hosts: readonly string[]): string {
+export function targetOf(effect: PlainEffect, hosts: readonly string[]): string {
   refuseUnknownFields(effect);
   if ("fetch" in effect) {
     const refusal = hostRefusal(effect.fetch, hosts);
@@ -92,7 +147,12 @@ export function targetOf(effect: Effect, hosts: readonly string[]): string {
     if (typeof effect.name !== "string") throw new TypeError("The name of an object is a string.");
     return `object ${textIn(effect, "object")}/${effect.name}`;
   }
-  throw new TypeError("An effect has one of the fields fetch, queue, service and object.");
+  if ("store" in effect) {
+    requireCall(effect);
+    requireStoreCall(effect);
+    return `store ${textIn(effect, "store")}${"group" in effect ? `/${textIn(effect, "group")}` : ""}`;
+  }
+  throw new TypeError("An effect has one of the fields fetch, queue, service, object and store.");
 }
 
 const fieldsOf = {
@@ -100,6 +160,7 @@ const fieldsOf = {
   queue: ["message"],
   service: ["call", "args"],
   object: ["name", "call", "args"],
+  store: ["group", "call", "args"],
 };
 
 function refuseUnknownFields(effect: Effect): void {
@@ -110,43 +171,27 @@ function refuseUnknownFields(effect: Effect): void {
   if (unknown !== undefined) throw new TypeError(`Unknown field \`${unknown}\` of an effect. Use ${known.join(", ")}.`);
 }
 
-/**
- * Refuses the name of a binding or a secret that the Worker does not have, because the effect would be given up. A secret
- * may have been passed in place of its name, so the error does not repeat that.
- */
-export function requireBindings(effect: Effect, env: object): void {
-  const binding: unknown = ["queue", "service", "object"]
-    .map((kind) => Reflect.get(effect, kind) as unknown)
-    .find(Boolean);
-  if (typeof binding === "string" && !(binding in env)) throw new TypeError(`The Worker has no binding ${binding}.`);
-  if (!("fetch" in effect)) return;
-  for (const [header, name] of Object.entries(effect.secretHeaders ?? {})) {
-    if (typeof name === "string" && typeof Reflect.get(env, name) === "string") continue;
-    throw new TypeError(
-      `The Worker has no secret with the name in secretHeaders["${header}"]. Pass the name, such as "PAY_KEY", not the value.`,
-    );
-  }
-}
-
 function textIn<Kind extends Effect>(effect: Kind, field: keyof Kind & string): string {
   const value = effect[field];
   if (typeof value === "string") return value;
   throw new TypeError(`The field ${field} of an effect must be a string.`);
 }
 
-function requireCall(effect: ServiceEffect | ObjectEffect): void {
+function requireCall(effect: ServiceEffect | ObjectEffect | StoreEffect): void {
   textIn(effect, "call");
   if (effect.args === undefined || Array.isArray(effect.args)) return;
   throw new TypeError("The field args of an effect must be an array.");
 }
 
 /** A request that can never be built would delay all later effects for its host. */
-function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeaders = {}, body }: FetchEffect): void {
+function requireRequest(effect: PlainRequest): void {
+  const { fetch: url, method = "GET", headers = {}, secretHeaders = {}, body } = effect;
   if (Object(body) === body && !ArrayBuffer.isView(body) && !((body as unknown) instanceof ArrayBuffer)) {
-    throw new TypeError("The body of an effect must be a string or bytes. For JSON, pass JSON.stringify(value).");
+    throw new TypeError(
+      "The body of an effect must be a string, bytes or URLSearchParams. For JSON, pass JSON.stringify(value).",
+    );
   }
-  const [invalid] = Object.entries(headers).find(([, value]) => !["string", "number"].includes(typeof value)) ?? [];
-  if (invalid !== undefined) throw new TypeError(`The header ${invalid} of an effect must be a string.`);
+  requireHeaders(effect);
   try {
     void new Request(url, { method, headers: { ...headers, ...secretHeaders }, body: body ?? null });
   } catch (error) {
@@ -154,4 +199,9 @@ function requireRequest({ fetch: url, method = "GET", headers = {}, secretHeader
       cause: error,
     });
   }
+}
+
+function requireHeaders({ headers = {} }: PlainRequest): void {
+  const [invalid] = Object.entries(headers).find(([, value]) => !["string", "number"].includes(typeof value)) ?? [];
+  if (invalid !== undefined) throw new TypeError(`The header ${invalid} of an effect must be a string.`);
 }

@@ -11,7 +11,7 @@
 
 import { type ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { type Effect, type EffectResult, targetOf } from "./effect.ts";
+import { asPlain, asStored, type Effect, type EffectResult, type PlainEffect, targetOf } from "./effect.ts";
 import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
@@ -25,7 +25,7 @@ export interface DueEffect {
   readonly number: number;
   /** The same at each try. */
   readonly id: string;
-  readonly effect: Effect;
+  readonly effect: PlainEffect;
   /** When the effect is given up, on the clock that the object's methods see. */
   readonly endsMs: number;
   /** How many tries the target has had since it last answered, including this try. */
@@ -117,13 +117,14 @@ export class Effects implements Part, EffectQueue {
 
   /** Returns the id of the effect. */
   add(given: Effect, command: CommandContext): string {
-    const { then: method = null, withinMs = defaultWithinMs, ...effect } = given;
+    const plain = asPlain(given);
+    const { then: method = null, withinMs = defaultWithinMs, ...effect } = plain;
     // SQLite would return another text for a lone surrogate, by which nothing finds the effect.
-    const target = targetOf(effect, command.hosts).toWellFormed();
+    const target = targetOf(plain, command.hosts).toWellFormed();
     if (!(withinMs >= 0 && withinMs <= maxWithinMs)) {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
-    const encoded = encodeUpTo(effect, "The effect contains", maxEffectBytes, tooLarge);
+    const encoded = encodeUpTo(asStored(effect), "The effect contains", maxEffectBytes, tooLarge);
     // Within a call, `crypto` is replaced, and derives this id from the call's random seed.
     const id = crypto.randomUUID();
     const number = command.nextNumber();
@@ -155,7 +156,7 @@ export class Effects implements Part, EffectQueue {
       )
       .toArray()[0];
     if (row === undefined) return null;
-    const effect = decodeValue(new Uint8Array(row.effect)) as Effect;
+    const effect = decodeValue(new Uint8Array(row.effect)) as PlainEffect;
     return { target, number: row.number, id: row.id, effect, endsMs: row.ends_ms, tries: row.tries };
   }
 

@@ -47,6 +47,8 @@ const putOffMs = 10_000;
  */
 const slowPauseMs = { method: 3_600_000, alarm: 300_000 };
 const slowPauseShare = 1 / 30;
+/** This mark has the last id that a migration has given. Such ids count from 1, below those that come from an entry's index. */
+const migrationsMark = "scheduled by migrations";
 /** This mark has the id of a schedule that has failed, so that a node's status need not search for one. */
 const failingMark = "failing schedule";
 /**
@@ -87,8 +89,12 @@ export class Schedules implements Part {
     sql.exec("CREATE INDEX IF NOT EXISTS replicated_schedules_due ON replicated_schedules (due_ms)");
   }
 
-  /** Returns the id of the schedule. */
-  add(when: Date | number, method: string, args: readonly unknown[], command: CommandContext): number {
+  /**
+   * Returns the id of the schedule.
+   *
+   * @param command has no numbers in a migration
+   */
+  add(when: Date | number, method: string, args: readonly unknown[], command: Clock | CommandContext): number {
     const inMs =
       typeof when === "number" ? when : Number((when as Partial<Date> | undefined)?.getTime?.()) - command.timeMs;
     if (!Number.isFinite(inMs)) throw new TypeError("schedule() takes a valid Date, or milliseconds from now.");
@@ -105,12 +111,15 @@ export class Schedules implements Part {
     const what = `The arguments of ${method}()`;
     const excess = (): Error => new RangeError(`${what} have more than ${maxArgumentBytes} bytes.`);
     const encoded = encodeUpTo(args, `${what} contain`, maxArgumentBytes, excess);
-    let id = command.nextNumber();
+    const isMigration = !("nextNumber" in command);
+    const after = (last: number): number => ("nextNumber" in command ? command.nextNumber() : last + 1);
+    let id = after(isMigration ? (readMark(this.sql, migrationsMark) ?? 0) : 0);
     // A restored schedule keeps the id that another log has given it.
     while (this.sql.exec("SELECT 1 FROM replicated_schedules WHERE id = ?", id).toArray().length > 0) {
-      id = command.nextNumber();
+      id = after(id);
     }
     this.insert(id, inMs, method, encoded, command);
+    if (isMigration) writeMark(this.sql, migrationsMark, id);
     return id;
   }
 

@@ -260,7 +260,8 @@ export class CommandPreparer {
       // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
       const hasGoneOn = await (this.host.object.hasGoneOn?.() ?? quiet().then(() => false));
       if (first !== null && !hasGoneOn) {
-        awaited.outcome = { prepared: first };
+        const confirming = this.settle(awaited, first);
+        if (confirming !== undefined) await confirming;
         return;
       }
       if (hasRun) this.host.object.instances.undoBatch();
@@ -273,11 +274,21 @@ export class CommandPreparer {
         throw error;
       });
       this.host.fatalTimers.end();
-      awaited.outcome = { prepared };
+      const confirming = this.settle(awaited, prepared);
+      if (confirming !== undefined) await confirming;
     } catch (error) {
       this.memory.release();
       awaited.outcome = { error };
     }
+  }
+
+  /** Sets the outcome of a batch, once the bindings of its effects have proved to fit. Otherwise the batch runs again. */
+  private settle(awaited: Awaited, prepared: readonly Prepared[]): Promise<void> | undefined {
+    const end = (isConfirmed: boolean): void => {
+      if (isConfirmed) awaited.outcome = { prepared };
+      else if (this.awaited === awaited) this.awaited = null;
+    };
+    return this.host.object.confirmEffects?.()?.then(end) ?? void end(true);
   }
 
   /** Returns null if the log or the commands are no longer those that the outcome is for. */

@@ -10,6 +10,7 @@
  * docs/reference/classes.md names what it misses. Results and stored rows never depend on it.
  */
 
+import { callHolder } from "../../support/platform/held-calls.ts";
 import { holdPipe, holdSocket, holdWriter, noteOwnStream, noteTransform } from "./connections.ts";
 import { holdBackRpc, presentOutput } from "./deferred-calls.ts";
 import { endInSegment, fromPresentCode } from "./gated-calls.ts";
@@ -19,6 +20,7 @@ import { holdFetch } from "./global-fetch.ts";
 import { intercept, type Interceptor } from "../../node/sandbox/global-patch.ts";
 import { checkLeftWork } from "./late-code.ts";
 import { watchOwnStubs } from "./own-stubs.ts";
+import { holdPackageCall } from "./package-calls.ts";
 import { wrapTimers } from "./run-timers.ts";
 import { addListener, removeListener } from "./socket-listeners.ts";
 
@@ -79,6 +81,7 @@ function waysOfWorkerd(): Way[] {
 export function holdWaysOut(env: object, exports: object = {}): void {
   wrapTimers();
   watchOwnStubs();
+  Reflect.set(globalThis, callHolder, holdPackageCall);
   // The simulators run in Node.js.
   const ways = [
     ...commonWays(),

@@ -1,5 +1,6 @@
 /** The keys below a prefix, whose JSON values have one schema. */
 
+import { holdMethods } from "../../support/platform/held-calls.ts";
 import { checkArguments, checked, invalid } from "../base/arguments.ts";
 import { fieldsOf, utf8 } from "../base/bytes.ts";
 import { CollectionKeys, notPadded } from "./collection-keys.ts";
@@ -83,6 +84,10 @@ interface Store {
  * stored one does not. The `facts` of both errors have the whole `key`, the first invalid `field` and all `issues`.
  */
 export class Collection<Output, Input = Output, Key extends string | number = string> {
+  static {
+    holdMethods(this, ["in", "reader", "schemaOf"]);
+  }
+
   /** The prefix with which the collection's keys are stored. */
   readonly prefix: string;
   private readonly keys: CollectionKeys;

@@ -44,9 +44,9 @@ export class TxnBuilder<Success extends Operations = readonly [], Failure extend
    * Sends the transaction, which runs at one revision, and returns the results in order. If you await the builder
    * without `commit`, you get `invalid_body`.
    */
-  async commit(
+  commit(
     options: WriteOptions & CallOptions = {},
   ): Promise<TypedTxnResult<{ readonly success: Success; readonly failure: Failure }>> {
-    return (await this.run(this.txn, options)) as never;
+    return this.run(this.txn, options) as never;
   }
 }

@@ -13,7 +13,7 @@ import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { ownText } from "../../support/memory/own-text.ts";
 import { messageOf } from "../../node/base/refusals.ts";
 import type { ApplySteps, Failures } from "../../node/turn/failures.ts";
-import { refuseLaterEnvelope } from "../exactly-once/envelope.ts";
+import { refuseLaterEnvelope } from "../../group/client/envelope.ts";
 import { isNodeError } from "../guard/machine-sql.ts";
 
 /** What the instances of a node hand on to each other, in the memory of their isolate. */

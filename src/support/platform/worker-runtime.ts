@@ -12,6 +12,11 @@ if (!("waitUntil" in runtime) && navigator?.userAgent === "Cloudflare-Workers") 
 
 export const workerEnv = runtime.env;
 
+/** The Worker's own entrypoints. They are missing while its modules load, and with an old compatibility date. */
+export function ownExports(): Readonly<Record<string, unknown>> | undefined {
+  return Reflect.get(runtime, "exports") as Readonly<Record<string, unknown>> | undefined;
+}
+
 export function waitUntil(work: Promise<unknown>): void {
   runtime.waitUntil(work);
 }

@@ -1,14 +1,14 @@
 /** Tests single tries of effects, without any network. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import type { Effect } from "../../../src/classes/effects/effect.ts";
+import type { PlainEffect } from "../../../src/classes/effects/effect.ts";
 import { tryEffect } from "../../../src/classes/effects/effect-maker.ts";
 import { decodeValue } from "../../../src/classes/codec/values.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
 const id = "5e1f0e57-0000-4000-8000-000000000000";
-async function attempt(effect: Effect, env: object, tries = 1): Promise<readonly [string, unknown]> {
+async function attempt(effect: PlainEffect, env: object, tries = 1): Promise<readonly [string, unknown]> {
   const due = { target: "t", number: 1, id, effect, endsMs: Date.now() + 1000, tries };
   const { kind, value } = await tryEffect(due, env);
   return [kind, decodeValue(value)];
@@ -31,7 +31,7 @@ const url = "https://api.example.com/charges";
 test("a request carries the id, the headers and the secrets, and its answer is the value", async () => {
   const requests = answerWith(() => new Response("done", { status: 402, headers: { "x-charge": "7" } }));
   const secretHeaders = { authorization: "API_KEY" };
-  const effect: Effect = { fetch: url, method: "POST", headers: { "x-shop": "1" }, secretHeaders, body: "5 EUR" };
+  const effect: PlainEffect = { fetch: url, method: "POST", headers: { "x-shop": "1" }, secretHeaders, body: "5 EUR" };
   const value = { status: 402, headers: { "x-charge": "7", "content-type": "text/plain;charset=UTF-8" }, body: "done" };
   expect(await attempt(effect, env)).toEqual(["returned", value]);
   const [request] = requests;
@@ -99,7 +99,7 @@ test("another object is not called any more when it may have forgotten the first
       throw new Error("unreachable");
     },
   };
-  const effect: Effect = { object: "OBJECT", name: "a", call: "add" };
+  const effect: PlainEffect = { object: "OBJECT", name: "a", call: "add" };
   const endsMs = Date.now() - 3_600_000;
   const { kind } = await tryEffect({ target: "t", number: 1, id, effect, endsMs, tries: 2 }, { OBJECT });
   expect([kind, called]).toEqual(["impossible", []]);

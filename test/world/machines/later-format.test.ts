@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { skipEntry } from "../../../src/group/recovery/skip-entry.ts";
-import { encodeEnvelope } from "../../../src/machines/exactly-once/envelope.ts";
+import { encodeEnvelope } from "../../../src/group/client/envelope.ts";
 import { exactlyOnce } from "../../../src/machines/exactly-once/exactly-once.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";

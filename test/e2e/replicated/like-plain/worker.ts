@@ -51,8 +51,8 @@ const positions: Record<string, (self: Loose, value: unknown) => unknown> = {
     socket.serializeAttachment(value);
   },
   schedule: (self, value) => self.schedule(60_000, "take", value),
-  // Only the copying of the message matters, so any binding will do.
-  message: (self, value) => self.after({ queue: "bucket", message: value, withinMs: 0 }),
+  // Only the copying of the arguments matters, so any binding will do.
+  message: (self, value) => self.after({ service: "bucket", call: "head", args: ["key", value], withinMs: 0 }),
   effect: (self, value) => self.after({ object: "own", name: "other", call: "take", args: [value] }),
   send: (self, value) => self.send("topic", { value }),
 };

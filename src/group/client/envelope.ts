@@ -9,7 +9,7 @@
 import { equalBytes } from "../../support/bytes/compare.ts";
 import { laterFormat } from "../../support/bytes/later-format.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../../support/bytes/records.ts";
-import { type KeyTags, tagBytes } from "../../group/client/call-keys.ts";
+import { type KeyTags, tagBytes } from "./call-keys.ts";
 
 /** Without a key of its caller, a command has a drawn id. */
 export interface Envelope extends KeyTags {
