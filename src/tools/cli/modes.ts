@@ -53,7 +53,6 @@ const order = ["--limit", "--reverse", "--sort-by"];
 const taken = ["--overwrite", "--keep-existing"];
 const renaming = [...group, ...notation];
 const hold = ["--ttl", "--wait", "--etcd-only"];
-const rights = ["--role", "--groups", "--prefix", "--ttl", "--max-keys", "--max-bytes", "--max-requests"];
 const rightsHints = { "--group": "--groups names the groups of a token." };
 const groupHints = { "--group": "Name the group as the argument." };
 const eachGroup = [...group, "--all-groups", "--dry-run"];
@@ -335,7 +334,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token show": reading({ uses: [...deployment, table] }),
   "token usage": reading({ uses: [...group, table] }),
   "token list": reading({ uses: [...deployment, table] }),
-  "token create": [{ uses: [...group, ...rights], oneOf: [["--group", "--groups"]] }],
+  "token create": [{ uses: group, oneOf: [["--group", "--groups"]] }],
   "token update": [{ uses: [...deployment, table], oneOf: [["--prefix", "--all-keys"]], hints: rightsHints }],
   "token rotate": [{ uses: deployment }],
   "token revoke": [{ uses: deployment, hints: { "--group": "A token is revoked in all groups at once." } }],
