@@ -180,14 +180,14 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * @returns an id for `unschedule`
    */
   protected schedule(when: Date | number, method: string, ...args: readonly unknown[]): number {
-    const { parts, clock } = this.#planning("schedule");
+    const planning = this.#planning("schedule");
     this.#requireMethod(method);
-    return parts.schedules.add(when, method, args, clock);
+    return planning?.parts.schedules.add(when, method, args, planning.clock) ?? 0;
   }
 
   /** Cancels a method that `schedule` has planned. Returns false if it has already succeeded or was cancelled. */
   protected unschedule(id: number): boolean {
-    return this.#planning("unschedule").parts.schedules.remove(id);
+    return this.#planning("unschedule")?.parts.schedules.remove(id) ?? false;
   }
 
   /**
@@ -264,10 +264,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return this.#host.access.refuse(`${name}() can only be used during a replicated call that may write.${advice}`);
   }
 
-  /** The same for schedules, which a migration can have too. */
-  #planning(name: string): Pick<Scope, "parts"> & { readonly clock: Clock } {
-    const { parts, clock, changes } = this.#host.access.present(`${name}()`);
-    return { parts, clock: changes === "tables" && clock !== undefined ? clock : this.#recording(name).command };
+  /** The same for schedules, which a migration and a setup can have too. Undefined where a setup's writes are skipped. */
+  #planning(name: string): (Pick<Scope, "parts"> & { readonly clock: Clock }) | undefined {
+    const { parts, clock, mayWrite } = this.#host.access.present(`${name}()`);
+    return mayWrite() ? { parts, clock: clock ?? this.#recording(name).command } : undefined;
   }
 
   #requireMethod(name: unknown): void {

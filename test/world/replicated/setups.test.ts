@@ -174,6 +174,35 @@ test("a setup that has nothing left to change adds no entry, and lets each node 
     expect(world.entries).toEqual(before);
   }));
 
+test("a setup schedules a method at each start, also if a read comes first", () => {
+  class Planner extends Replicated {
+    static override readonly reads = ["values"];
+
+    constructor(ctx: DurableObjectState, env: unknown) {
+      super(ctx, env);
+      void ctx.blockConcurrencyWhile(async () => {
+        if (ctx.storage.kv.get("plans") !== 2) this.schedule(1000, "plan");
+      });
+    }
+
+    plan(): void {
+      this.ctx.storage.kv.put("plans", Number(this.ctx.storage.kv.get("plans") ?? 0) + 1);
+    }
+
+    values(): object {
+      return Object.fromEntries(this.ctx.storage.kv.list());
+    }
+  }
+  return play(new Books(Planner as never), async (world) => {
+    for (const plans of [1, 2, 2]) {
+      await world.values();
+      await world.sleep(3000);
+      expect(await world.values()).toEqual({ plans });
+      world.updateObjects("immediate");
+    }
+  });
+});
+
 test("a backup from before a change of the setup is restored, and gets that change", () =>
   play(new Books(classOf([begin])), async (world) => {
     const twin = new Twin();
