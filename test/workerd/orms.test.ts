@@ -2,12 +2,14 @@
 
 import { runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
+import { drizzle } from "drizzle-orm/durable-sqlite";
+import { migrate } from "drizzle-orm/durable-sqlite/migrator";
 import { afterEach, expect, test } from "vitest";
 import { replicas } from "../../src/classes/caller/replicas.ts";
 import { exactRows } from "../classes/copies.ts";
 import { drawStatement, ordinarySchema } from "../classes/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";
-import { LAB, lab } from "./lab.ts";
+import { type Kept, LAB, lab } from "./lab.ts";
 import { rowsOf } from "./node-rows.ts";
 import type { Ported, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
 import { reset } from "../../src/tools/local/plugin-reset.ts";
@@ -38,6 +40,28 @@ test("Kysely runs with its migrator, and calls that await neither interleave nor
   await expect(object.add("new", "a0")).rejects.toThrow("UNIQUE");
   expect(await object.names()).toHaveLength(24);
   expect((await rowsOf(KYSELY, "k")).filter((row) => row.startsWith("pets"))).toHaveLength(24);
+});
+
+test("a method that runs Drizzle's migrator fails with the refusal that the migrator hides", async () => {
+  const journal = { entries: [{ idx: 0, when: 1, tag: "m0", breakpoints: true }] };
+  const migrations = { journal, migrations: { m0000: "CREATE TABLE t (a)" } };
+  const call = lab("late migrator", "").wait(({ storage }) => migrate(drizzle(storage), migrations));
+  await expect(call).rejects.toThrow(/Rollback, after .*onCreate\(\)/);
+});
+
+test("each call names the refusal if a method ignores its failed migrator, and notes that it has run", async () => {
+  const object = lab("ignored migrator", "");
+  const migrated = new WeakSet();
+  const query = ({ object: instance, sql }: Kept): unknown => {
+    try {
+      if (!migrated.has(instance)) sql.exec("CREATE TABLE t (a)");
+    } catch {
+      migrated.add(instance);
+    }
+    return sql.exec("SELECT * FROM t").toArray();
+  };
+  await expect(object.run(query)).rejects.toThrow(/no such table.*, after .*onCreate\(\)/);
+  await expect(object.run(query)).rejects.toThrow(/no such table.*, after .*onCreate\(\)/);
 });
 
 test.each(["QUEUEING", "UNAWAITING"])("a write that only a library starts is kept: %s", async (binding) => {

@@ -268,7 +268,7 @@ export class Methods {
       return sql.deferred;
     } catch (error) {
       instance.end();
-      throw setup?.mode.definitions === "run" ? withSqlError(error, sql) : error;
+      throw setup?.mode.definitions === "run" ? withSqlError(error, sql.lastError) : error;
     }
   }
 
@@ -285,7 +285,7 @@ export class Methods {
       return sql.deferred;
     } catch (error) {
       options.instance.end();
-      throw withSqlError(error, sql);
+      throw withSqlError(error, sql.lastError);
     }
   }
 
@@ -338,7 +338,7 @@ export class Methods {
       if (changes === "rows" && call.hasCaller && this.space.refusesError()) {
         this.host.object.instances.drop("undone", instance);
       }
-      throw error;
+      throw run.refusal === sql.refusedChange ? withSqlError(error, run.refusal) : error;
     } finally {
       // After an error without writes the instance stays, or a rate limit in its fields would reset itself by refusing.
       hasSucceeded ||= changes === "nothing" && run.context.state === "valid";
@@ -561,11 +561,11 @@ function withoutCode(): Constructed {
   return { instance: new Instance(), deferred: [], hasEffects: false };
 }
 
-/** A migrator can replace the error of its statement with a vaguer one. */
-function withSqlError(error: unknown, { lastError }: ClassSql): unknown {
-  const isVague = lastError instanceof Error && !thrownText(error).includes(lastError.message);
+/** A migrator can replace the error of its statement with a vaguer one, or ignore it until a query fails. */
+function withSqlError(error: unknown, sqlError: unknown): unknown {
+  const isVague = sqlError instanceof Error && !thrownText(error).includes(sqlError.message);
   if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) return error;
-  return new Error(`${thrownText(error)}, after ${String(lastError)}`, { cause: error });
+  return new Error(`${thrownText(error)}, after ${String(sqlError)}`, { cause: error });
 }
 
 /** Returns the error of the steps as a result. */

@@ -359,6 +359,7 @@ export class Run {
     const isRefusedSql = error === sql.lastError && !failureOf(error).startsWith("SQLITE_");
     if (error instanceof WaitsForOutside) this.ending = "abandoned";
     this.refusal ??= this.unawaited.refusal ?? (this.ending === "abandoned" || isRefusedSql ? (error as Error) : null);
+    this.refusal ??= sql.refusedChange;
     const { canAwait } = this.host.runner;
     // An error often leaves work behind, as in `Promise.all`. It goes on until the next event, and is undone with the call.
     if (canAwait && this.ending === "failed") yield* finishSections(this.scope, this.progress);

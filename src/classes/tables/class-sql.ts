@@ -93,6 +93,8 @@ export class ClassSql implements Sql {
   failure: StorageFailure | null = null;
   /** The last error of a statement, which a library may have replaced with a vaguer one. */
   lastError: unknown = null;
+  /** The first change that was refused although a plain object would have made it, even if the code caught the error. */
+  refusedChange: Error | null = null;
   hasRefusedWrite = false;
   /** Whether the code has called `deleteAll`, which leaves the tables empty until the next command. */
   hasErased = false;
@@ -170,6 +172,7 @@ export class ClassSql implements Sql {
       if (isStorageFailure(error)) {
         this.failure = new StorageFailure(String(error), { cause: error });
       } else if (error instanceof Error && this.isRefusedChange(error, text)) {
+        if (this.refuseCall === null) this.refusedChange ??= error;
         // A limit or an overflow of the stack can come between a change and its record.
         if (this.refuseCall === null || error instanceof RangeError) this.spoiled ??= error.message;
         else this.refuseCall(error);
