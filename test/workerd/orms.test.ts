@@ -46,7 +46,7 @@ test("a method that runs Drizzle's migrator fails with the refusal that the migr
   const journal = { entries: [{ idx: 0, when: 1, tag: "m0", breakpoints: true }] };
   const migrations = { journal, migrations: { m0000: "CREATE TABLE t (a)" } };
   const call = lab("late migrator", "").wait(({ storage }) => migrate(drizzle(storage), migrations));
-  await expect(call).rejects.toThrow(/Rollback, after .*onCreate\(\)/);
+  await expect(call).rejects.toThrow(/Rollback, after .*onCreate\(\).*blockConcurrencyWhile\(\)/);
 });
 
 test("each call names the refusal if a method ignores its failed migrator, and notes that it has run", async () => {

@@ -353,7 +353,8 @@ export class ClassSql implements Sql {
         if (this.isDefined(statement)) return new ReadCursor(open("SELECT 1 WHERE 0"));
         this.refuseMissingTable(statement);
         throw new Error(
-          "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
+          "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones. " +
+            "A class without these methods can change them in its constructor's blockConcurrencyWhile().",
         );
       }
       refuseVaryingRows(statement, () => capture.watch());
