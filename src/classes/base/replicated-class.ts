@@ -122,7 +122,7 @@ export interface ClassConstructor {
   setupWaits: boolean;
   readonly hasOnCreate: boolean;
   readonly hasOnMigrate: boolean;
-  /** Whether the class has no hook and no setup that runs once, so that each start may change the tables. */
+  /** Whether the class has no hook and no setup that runs once, so that each start and each writing method may change the tables. */
   readonly setupOwnsTables: boolean;
 }
 

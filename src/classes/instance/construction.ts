@@ -9,7 +9,7 @@
  * - `forReads` skips them, because only a command may change the rows.
  * - `forMigration` also lets them change the tables.
  *
- * A class without `onCreate` and `onMigrate` has no other place for its definitions, so `forWrites` runs those too.
+ * A class without `onCreate` and `onMigrate` may change its tables at any start, so `forWrites` runs definitions too.
  */
 
 import { missingName, needsName } from "../calls/ids.ts";

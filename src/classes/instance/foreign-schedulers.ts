@@ -10,8 +10,8 @@ const packages: Readonly<Record<string, string>> = { cf_agents_jobs: "agents", _
 const ofJobs = /^\s*(INSERT (?:OR \w+ )?INTO|CREATE TABLE IF NOT EXISTS) (cf_agents_jobs|_actor_alarms)\b/;
 
 /**
- * Returns why this SQL is refused, or null. A method that creates the table is refused anyway, but with the advice to
- * use `onCreate`, which would not help.
+ * Returns why this SQL is refused, or null. A method that creates the table is refused too, because a class with
+ * hooks would get the advice to use `onCreate`, which would not help.
  */
 export function schedulerRefusal(text: string, mayCreate: (table: string) => boolean): string | null {
   const [, verb, table] = ofJobs.exec(text) ?? [];

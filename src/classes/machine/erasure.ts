@@ -1,8 +1,8 @@
 /**
  * Runs `storage.deleteAll()` for a replicated class.
  *
- * In an ordinary Durable Object it drops all tables. A class that extends `Replicated` can change its tables only in a
- * migration, so it takes two steps. The call deletes all rows, and sets `erasedMark`. The next command finds that mark,
+ * In an ordinary Durable Object it drops all tables. A class that extends `Replicated` expects to keep those of its hooks
+ * or its setup, so it takes two steps. The call deletes all rows, and sets `erasedMark`. The next command finds that mark,
  * drops the tables, and creates them as for a new object. That brings back the rows that `onCreate` inserts, and the
  * journal in which a migrator lists its migrations. A class from `replicate()` needs only one step (`eraseAtOnce`).
  */
@@ -19,7 +19,7 @@ import { hasRowsTable, rowsTableOf } from "../tables/search-rows.ts";
 import { refuseLongSearches } from "../../support/sql/key-searches.ts";
 import { valuesTable, valueStatements } from "../tables/stored-values.ts";
 import { refersToItself, type WatchedTable } from "../tables/watched-schema.ts";
-import { deleteMarks, writeMark } from "../base/marks.ts";
+import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 
 export const erasedMark = "erased";
@@ -55,7 +55,8 @@ function emptying(table: WatchedTable, hasForeignKeys: boolean): readonly Change
   // foreign key actions of that row, and allows the next row.
   if (refersToItself(table)) {
     statements.unshift(`CREATE TRIGGER raft_watch_next AFTER DELETE ON ${name} BEGIN ${allow}; END`);
-    statements.push("DROP TRIGGER raft_watch_next");
+    // In a record with definitions, it has gone with the library's other triggers.
+    statements.push("DROP TRIGGER IF EXISTS raft_watch_next");
   }
   return statements.map((statement) => changeOf(statement));
 }
@@ -69,7 +70,7 @@ export function keepRedefinedTables({ sql, recorder, parts }: MethodsHost): void
 }
 
 /**
- * The second step, which must run in a migration. Returns false if the tables stay, because rows were written after
+ * The second step, which must run among definitions. Returns false if the tables stay, because rows were written after
  * `deleteAll`.
  */
 export function dropErasedTables(host: MethodsHost): boolean {
@@ -83,8 +84,20 @@ export function dropErasedTables(host: MethodsHost): boolean {
 }
 
 /**
+ * Takes the second step early, if one is due when a method runs a definition. The definition would otherwise meet the
+ * emptied tables, and the next command would drop what it has created.
+ */
+export function finishErasure(host: MethodsHost, sql: ClassSql): void {
+  if (readMark(host.sql, erasedMark) === undefined) return;
+  sql.cursors.close();
+  if (!dropErasedTables(host)) return;
+  deleteMarks(host.recorder.watch(host.sql), erasedMark);
+  [sql.hasErased, sql.hasDefined] = [true, true];
+}
+
+/**
  * Runs `deleteAll` for code that may drop tables, and so needs no second step: any call of a class from `replicate()`,
- * or a setup that owns the tables.
+ * a setup that owns the tables, or a method that has changed them.
  *
  * @param sql the SQL of the present call
  */

@@ -57,7 +57,7 @@ export interface CommandRecord {
   readonly changes: readonly Change[];
 }
 
-/** `defining` is a command that changes definitions. Only wrapped classes have it, and its pieces count as those of a migration. */
+/** `defining` is a command that changes definitions. Its pieces count as those of a migration. */
 const kinds = ["command", "piece", "migration", "noMigration", "defining"] as const;
 const wholeKinds = ["command", "migration"] as const;
 

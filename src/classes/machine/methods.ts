@@ -67,6 +67,7 @@ import {
 import { markMigrated } from "../earlier-releases/leftovers.ts";
 import { createsExisting } from "../tables/schema-checks.ts";
 import { readStatements } from "../../support/sql/statement.ts";
+import { finishErasure } from "./erasure.ts";
 import { Journal } from "./journal.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -262,9 +263,6 @@ export class Methods {
     const steps = this.invoke(constructorName, run, []);
     try {
       yield* changes === "nothing" ? this.withoutEffect(steps) : this.writeOrAbort(constructorName, run, steps);
-      if (sql.hasDefined && setup !== undefined) {
-        markMigrated(this.host.recorder.watch(this.host.sql), this.host.capture.watch());
-      }
       return sql.deferred;
     } catch (error) {
       instance.end();
@@ -291,7 +289,7 @@ export class Methods {
 
   /** Throws if the storage has failed, whatever the method has made of that. */
   private *resultOf(call: Call): Steps<Uint8Array> {
-    const { method, args, moment, changes } = call;
+    const { method, args, moment } = call;
     // The method may change its arguments.
     let saved: Uint8Array | null;
     try {
@@ -300,12 +298,12 @@ export class Methods {
       return encodeError(error, method);
     }
     this.host.sql.forget();
-    const sql = new ClassSql(this.host, changes);
+    const sql = this.sqlOf(call);
     let result = yield* caught(method, this.call(call, sql));
     // If the rollback of a transaction has aborted a cursor of the method, its run was undone. The second run reads the
     // rows of each query at once, so it has no cursor to lose.
     if (sql.hasLostCursor) {
-      const next = Object.assign(new ClassSql(this.host, changes), { readsAhead: true });
+      const next = Object.assign(this.sqlOf(call), { readsAhead: true });
       const again = saved === null ? args : (decodeValue(saved) as readonly unknown[]);
       // A library can have kept random bytes of the first run, and would get them twice.
       const seed = moment.seed.map((byte) => byte ^ 0xff);
@@ -315,6 +313,12 @@ export class Methods {
     // error, and the node goes on.
     if (method !== importMethod) this.host.sql.throwIfAny();
     return result;
+  }
+
+  private sqlOf({ changes }: Call): ClassSql {
+    const sql = new ClassSql(this.host, changes);
+    if (changes !== "rows" || this.host.object.code?.setupOwnsTables !== true) return sql;
+    return Object.assign(sql, { mayDefine: true, beforeDefinition: () => finishErasure(this.host, sql) });
   }
 
   /** Has no effect if it throws, neither in the rows nor in the fields that later calls meet. */
@@ -329,6 +333,8 @@ export class Methods {
     try {
       const result = yield* changes === "rows" ? this.writeOrAbort(call.method, run, steps) : this.withoutEffect(steps);
       this.deferred.push(...sql.deferred.splice(0));
+      // The tables are dropped, and only the setup of another instance creates its own again.
+      if (sql.hasErased && sql.hasDefined) this.host.object.instances.drop("migration", instance);
       hasSucceeded = true;
       return result;
     } catch (error) {
@@ -454,7 +460,9 @@ export class Methods {
     if (changes.some(namesPartTable)) this.host.partTables.create();
     runner.attempt(() => (sql.hasDefined ? this.rehearseDefinitions(changes) : capture.repeat(changes)));
     for (const change of changes) recorder.add(change);
-    if (sql.hasDefined) recorder.add(changeOf(definedMark));
+    if (!sql.hasDefined) return;
+    recorder.add(changeOf(definedMark));
+    if (this.host.object.isWrapped !== true) markMigrated(recorder.watch(this.host.sql), capture.watch());
   }
 
   private rehearseDefinitions(changes: readonly Change[]): void {

@@ -426,13 +426,14 @@ export class Run {
       },
       deleteAll: () => {
         const isOfSetup = changes === "tables" && this.host.object.code?.setupOwnsTables === true;
-        if (sql.mayDefine || isOfSetup) return eraseAtOnce(this.host, sql);
+        const isOfMethod = setup === undefined && this.host.object.isWrapped !== true;
+        if (isOfSetup || (sql.mayDefine && !isOfMethod)) return eraseAtOnce(this.host, sql);
         if (setup !== undefined) setup.hasTriedChange = true;
         if (changes === "tables") {
           throw (this.refusal ??= new Error("deleteAll() can't be used while the tables are created or migrated."));
         }
         sql.hasErased = true;
-        eraseRows(this.host);
+        return sql.hasDefined ? eraseAtOnce(this.host, sql) : eraseRows(this.host);
       },
       requireAlarm: () => {
         const { object } = this.host;

@@ -96,10 +96,12 @@ export class ClassSql implements Sql {
   /** The first change that was refused although a plain object would have made it, even if the code caught the error. */
   refusedChange: Error | null = null;
   hasRefusedWrite = false;
-  /** Whether the code has called `deleteAll`, which leaves the tables empty until the next command. */
+  /** Whether the code has called `deleteAll`, after which the next command sets the tables up again. */
   hasErased = false;
-  /** Whether code that is no migration may run definitions, as that of a wrapped class and some setups may. */
+  /** Whether code that is no migration may run definitions, as that of a wrapped class or of one without hooks may. */
   mayDefine: boolean;
+  /** Runs before each definition of such code. */
+  beforeDefinition: (() => void) | null = null;
   /** Whether such code has run a definition. From then on it follows the rules of a migration. */
   hasDefined = false;
   /** Whether the code has run a definition after `deleteAll`, as a migrator does that begins again. */
@@ -343,18 +345,22 @@ export class ClassSql implements Sql {
     if (kind === "pragma") return new ReadCursor(open(this.takePragma(statement)));
     if (changes === "tables") this.orphansBefore ??= this.findOrphans(null);
     if (kind === "define") {
+      this.hasRedefined ||= this.hasErased;
       if (this.mayDefine) {
+        this.beforeDefinition?.();
         if (this.isDefined(statement)) return new ReadCursor(open("SELECT 1 WHERE 0"));
         // Constructors catch this error on each start, which should not cost a migration.
-        if (addsExisting(statement, capture.watch())) this.runner.undone(open);
+        if (this.repeats(statement)) this.runner.undone(open);
         this.hasDefined = true;
       } else if (changes !== "tables") {
-        this.hasRedefined ||= this.hasErased;
         if (this.isDefined(statement)) return new ReadCursor(open("SELECT 1 WHERE 0"));
         this.refuseMissingTable(statement);
+        // A lazy migrator can ignore the error, and note in a field that it has run.
+        this.hasRefusedWrite ||= changes === "nothing" && !this.repeats(statement);
         throw new Error(
-          "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones. " +
-            "A class without these methods can change them in its constructor's blockConcurrencyWhile().",
+          "Tables can only be changed in onCreate() and onMigrate(), so that they fit the version of the class. " +
+            'A class without these methods and without "once-per-version" can change them in ' +
+            "blockConcurrencyWhile() and in any method that is not in reads.",
         );
       }
       refuseVaryingRows(statement, () => capture.watch());
@@ -414,13 +420,14 @@ export class ClassSql implements Sql {
    * in each instance, and after `deleteAll` a migrator begins again on tables that are only emptied.
    */
   private isDefined(statement: Statement): boolean {
+    if (createsExisting(statement, this.capture.watch(), ["exists"])) return true;
+    return this.hasErased && !this.hasDefined && this.repeats(statement);
+  }
+
+  /** Whether it adds something that exists. A trigger does not count, because it would have run for earlier rows. */
+  private repeats(statement: Statement): boolean {
     const schema = this.capture.watch();
-    if (createsExisting(statement, schema, ["exists"])) return true;
-    // A trigger would have run for the rows that were inserted before it.
-    return (
-      this.hasErased &&
-      (createsExisting(statement, schema, ["table", "index", "view"]) || addsExisting(statement, schema))
-    );
+    return createsExisting(statement, schema, ["table", "index", "view"]) || addsExisting(statement, schema);
   }
 
   /** The definition has run, so a migration that catches the refusal must fail as well. */

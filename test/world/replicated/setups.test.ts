@@ -1,4 +1,4 @@
-/** Tests that a setup without a declaration does at each start what it does in a plain object, through deploys and restores. */
+/** Tests that the setup and the methods of a class without hooks do what they do in a plain object, through deploys and restores. */
 
 import { expect, test } from "vitest";
 import { type Replica, Replicated } from "../../../src/index.ts";
@@ -63,9 +63,29 @@ const erasing: Habit = (storage) => {
   storage.kv.put("layout", 2);
 };
 
+/** What methods do to the tables. */
+const defining = {
+  create: running(
+    "CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY AUTOINCREMENT, text, parent REFERENCES notes ON DELETE CASCADE)",
+    "INSERT INTO notes (text, parent) SELECT 'note', min(id) FROM notes",
+  ),
+  keyed: trying("CREATE TABLE tags (name TEXT PRIMARY KEY, n)", "INSERT INTO tags VALUES ('b', 1), ('a', 2)"),
+  alter: trying("UPDATE notes SET text = 'old'", "ALTER TABLE notes ADD COLUMN rank", "UPDATE notes SET rank = id"),
+  rename: trying("ALTER TABLE lines RENAME COLUMN old TO renamed"),
+  trigger: running(
+    "CREATE TABLE IF NOT EXISTS heard (text)",
+    "CREATE TRIGGER IF NOT EXISTS hear AFTER INSERT ON lines BEGIN INSERT INTO heard VALUES (new.text); END",
+  ),
+  rebuild: trying("CREATE TABLE next AS SELECT name FROM tags", "DROP TABLE tags", "ALTER TABLE next RENAME TO tags"),
+  drop: running("DROP TABLE IF EXISTS notes"),
+} satisfies Record<string, Habit>;
+const actions = { ...defining, begin, erase: (storage) => storage.deleteAll() } satisfies Record<string, Habit>;
+type Action = keyof typeof actions;
+
 function classOf(habits: readonly Habit[], statics = {}, base = Replicated) {
   class Book extends base {
-    static override readonly reads = ["values"];
+    static override readonly reads = ["values", "names", "peek"];
+    #isMigrated = false;
 
     constructor(ctx: DurableObjectState, env: unknown) {
       super(ctx, env);
@@ -77,6 +97,35 @@ function classOf(habits: readonly Habit[], statics = {}, base = Replicated) {
     say(text: string): void {
       this.sql.exec("INSERT INTO lines (text) VALUES (?)", text);
       if (text === "refused") throw new Error("The call is undone.");
+    }
+
+    act(names: readonly Action[], fails = false): void {
+      for (const name of names) actions[name](this.ctx.storage);
+      if (fails) throw new Error("The call is undone.");
+    }
+
+    async actLater(names: readonly Action[], fails = false): Promise<void> {
+      await this.ctx.storage.get("format");
+      this.act(names, fails);
+    }
+
+    /** Ignores the error of its migration, as a caller of Kysely's migrator can. */
+    lazily(fails = false): void {
+      try {
+        if (!this.#isMigrated) this.sql.exec("CREATE TABLE IF NOT EXISTS lazy (a)");
+      } catch {
+        // The next query would show it.
+      }
+      this.#isMigrated = true;
+      if (fails) throw new Error("The call is undone.");
+    }
+
+    peek(): void {
+      this.lazily();
+    }
+
+    names(): unknown {
+      return this.sql.exec("SELECT name FROM tags ORDER BY name").toArray();
     }
 
     values(): object {
@@ -96,7 +145,11 @@ class Books extends Rooms {
   }
 
   values(options = {}): Promise<object> {
-    return this.rooms((rooms) => (rooms.get("a", options) as unknown as Replica<Book>).values());
+    return this.book((book) => book.values(), options);
+  }
+
+  book<Result>(call: (book: Replica<Book>) => Promise<Result>, options = {}): Promise<Result> {
+    return this.rooms((rooms) => call(rooms.get("a", options) as unknown as Replica<Book>));
   }
 
   async state(): Promise<unknown> {
@@ -135,6 +188,10 @@ class Twin implements Storage {
     for (const habit of habits) habit(this);
   }
 
+  act(names: readonly Action[]): void {
+    for (const name of names) actions[name](this);
+  }
+
   get state(): unknown {
     return [Object.fromEntries(this.values), Array.from({ length: 3 }, () => contentOf(this.sql))];
   }
@@ -159,8 +216,137 @@ test.each(seeds({ share: 4, all: 60 }))("each start of a setup leaves what a pla
       if (random.chance(0.5)) await world.values();
       await world.say(`line ${deploy}`, "a");
       twin.sql.exec("INSERT INTO lines (text) VALUES (?)", `line ${deploy}`);
+      const names = someActions(random);
+      await world.book((book) => book.act(names));
+      twin.act(names);
       expect(await world.state()).toEqual(twin.state);
     }
+  });
+});
+
+const shortLog = { RAFT_LOG: { keepEntries: 2, maxEntries: 4 } };
+
+function someActions(random: Random): Action[] {
+  return random.shuffle(Object.keys(defining) as Action[]).slice(0, 1 + random.below(3));
+}
+
+test.each(seeds({ share: 4, all: 60 }))("methods that define leave what a plain object has (seed %i)", (seed) => {
+  const random = new Random(seed, "methods");
+  const habits = seed % 2 === 0 ? [begin] : [];
+  return play(new Books(classOf(habits), { vars: shortLog }), async (world) => {
+    const done: Action[] = [];
+    const expectTwin = async (): Promise<void> => {
+      const twin = new Twin();
+      twin.act(done);
+      expect(await world.state()).toEqual(twin.state);
+    };
+    const runBatch = async (): Promise<void> => {
+      const calls = Array.from({ length: 4 }, () => {
+        const erases = random.chance(0.15)
+          ? [...(random.chance(0.5) ? someActions(random) : []), "erase" as const]
+          : [];
+        const names: Action[] = ["begin", ...erases, "begin", ...someActions(random), "create"];
+        return { names, fails: random.chance(0.3), method: random.chance(0.5) ? "act" : "actLater" } as const;
+      });
+      const outcomes = await world.book((book) =>
+        Promise.all(calls.map(({ method, names, fails }) => book[method](names, fails).catch(String))),
+      );
+      expect(outcomes).toEqual(calls.map(({ fails }) => (fails ? "Error: The call is undone." : undefined)));
+      done.push(...calls.flatMap(({ names, fails }) => (fails ? [] : names)));
+    };
+    done.push("begin", "keyed", "rename");
+    await world.book((book) => book.act(done));
+    await runBatch();
+    await expectTwin();
+    const [backup, { length }] = [await world.book((book) => book.$admin.export()), done];
+    world.updateObjects("immediate");
+    await runBatch();
+    await expectTwin();
+    const leader = Object.assign(world.object(`a/${world.leader("a")}`), { isDown: true });
+    leader.crash();
+    for (let batch = 0; batch < 3; batch += 1) await runBatch();
+    leader.isDown = false;
+    await world.sleep(60_000);
+    await runBatch();
+    await expectTwin();
+    // A snapshot quotes the names of its tables.
+    const quoted = `SELECT 1 FROM sqlite_schema WHERE sql LIKE 'CREATE TABLE "replicated_state"%'`;
+    expect(leader.sql.exec(quoted).toArray()).toHaveLength(1);
+    await world.book((book) => book.$admin.restore(backup));
+    done.length = length;
+    await expectTwin();
+    await runBatch();
+    await expectTwin();
+  });
+});
+
+test("a lazy migrator runs again after a call that was undone, and after a read that could not migrate", () =>
+  play(new Books(classOf([])), async (world) => {
+    const twin = new Twin();
+    await expect(world.book((book) => book.lazily(true))).rejects.toThrow("undone");
+    await world.book((book) => book.peek());
+    expect(await world.state()).toEqual(twin.state);
+    await world.book((book) => book.lazily());
+    twin.sql.exec("CREATE TABLE lazy (a)");
+    expect(await world.state()).toEqual(twin.state);
+  }));
+
+test("the tables of a method need no migration after a restart, and serve stale reads without a majority", () =>
+  play(new Books(classOf([])), async (world) => {
+    await world.book((book) => book.act(["keyed"]));
+    await world.sleep(2000);
+    world.updateObjects("immediate");
+    for (const id of ["n2", "n3"]) Object.assign(world.object(`a/${id}`), { isDown: true }).crash();
+    const before = world.entries;
+    expect(await world.book((book) => book.names(), { consistency: "stale" })).toEqual([{ name: "a" }, { name: "b" }]);
+    expect(world.entries).toEqual(before);
+  }));
+
+test.each<[Action[]]>([[["erase"]], [["erase", "keyed"]], [["keyed", "erase"]]])(
+  "the setup creates its tables again after a method that runs %j",
+  (names) =>
+    play(new Books(classOf([begin])), async (world) => {
+      const twin = new Twin();
+      await world.book((book) => book.act(["create", "keyed", "rebuild"]));
+      await world.book((book) => book.act(names));
+      twin.act([...names, "begin"]);
+      expect(await world.state()).toEqual(twin.state);
+    }),
+);
+
+test("a restore refuses a backup that has none of the setup's tables", () =>
+  play(new Books(classOf([])), async (world) => {
+    await world.book((book) => book.act(["keyed"]));
+    const backup = await world.book((book) => book.$admin.export());
+    await world.book((book) => book.act(["create"]));
+    // A migrator takes the tables of another class for its own, and creates nothing.
+    const migrator: Habit = (storage) =>
+      storage.sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'tags'").toArray().length > 0 || begin(storage);
+    world.release(classOf([migrator]));
+    await expect(world.book((book) => book.$admin.restore(backup))).rejects.toThrow("has no table lines");
+  }));
+
+test('a method of a class with "once-per-version" changes no table', () =>
+  play(new Books(classOf([begin], { setupRuns: "once-per-version" })), async (world) => {
+    await expect(world.book((book) => book.act(["keyed"]))).rejects.toThrow("Tables can only be changed");
+  }));
+
+test("nodes of 0.10.0 apply the definitions of a method, and serve on them", async () => {
+  const previous = classOf([begin], {}, (await loadReplicated("d8c61fb5")).Replicated);
+  await play(new Books(previous), async (world) => {
+    const twin = new Twin();
+    Object.assign(world.object("a/n1"), { nodeClass: classOf([begin]) });
+    twin.start([begin]);
+    const all = Object.keys(defining) as Action[];
+    for (const names of [all, ["create"], ["erase", "begin", ...all, "create"]] as const) {
+      await world.book((book) => book.act(names));
+      twin.act(names);
+      expect(await world.state()).toEqual(twin.state);
+    }
+    world.release(previous);
+    await world.say("back", "a");
+    twin.sql.exec("INSERT INTO lines (text) VALUES ('back')");
+    expect(await world.state()).toEqual(twin.state);
   });
 });
 
