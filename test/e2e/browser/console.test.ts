@@ -324,6 +324,8 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const page = await open("#/backups?group=shelf");
     await page.getByRole("button", { name: "Restore…" }).click();
     expect(await page.getByText("This group is not in RAFT_BACKUP_PLAN").count()).toBe(0);
+    // A suggestion that arrives during `fill` would stay in the field.
+    await expect.poll(() => page.getByLabel("Into the group").inputValue(), patience).toBe("shelf-restored-2");
     await page.getByLabel("Into the group").fill("shelf-restored");
     await page.getByRole("button", { name: "Restore", exact: true }).click();
     await page.getByText("shelf-restored has keys already").waitFor();

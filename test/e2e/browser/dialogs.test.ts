@@ -172,6 +172,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     const { revision } = await adminOf("roll").createBackup();
     await fill("roll", { a: "later", newer: "1" });
     const page = await openRestore("roll");
+    await expect.poll(() => page.getByLabel("Into the group").inputValue(), patience).not.toBe("");
     await page.getByLabel("Into the group").fill("roll");
     await page.getByLabel("Roll back").check();
     await click(page, "Restore");
@@ -213,6 +214,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await fill("twice", { "x/1": "spoiled", "y/1": "spoiled" });
     const page = await openRestore("twice");
     const restore = async (only: string): Promise<void> => {
+      await expect.poll(() => page.getByLabel("Into the group").inputValue(), patience).not.toBe("");
       await page.getByLabel("Into the group").fill("twice");
       await page.getByLabel("Only keys that begin with").fill(only);
       await click(page, "Restore");
