@@ -52,8 +52,8 @@ test("each export and method of the client that a guide uses or names has an exa
 });
 
 /** The types of TypeScript and Hono. Those of the Workers runtime are read from its declarations. */
-const foreignTypes = `Array ArrayBuffer ArrayBufferLike ArrayBufferView AsyncIterable Awaited Date Error Exclude Extract Iterator
-  IteratorResult Map NoInfer NonNullable Omit Parameters Partial Pick Promise PromiseLike Readonly ReadonlyMap ReadonlySet Record
+const foreignTypes = `Array ArrayBuffer ArrayBufferLike ArrayBufferView AsyncIterable Awaited Date Error Exclude Extract Iterable
+  IterableIterator Iterator IteratorResult Map NoInfer NonNullable Omit Parameters Partial Pick Promise PromiseLike Readonly ReadonlyMap ReadonlySet Record
   RegExp Required ReturnType Set Uint8Array Hono MiddlewareHandler`;
 
 test("each type in a signature or a field is defined in the reference, or belongs to the platform", () => {
