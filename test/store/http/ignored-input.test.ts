@@ -25,32 +25,34 @@ async function refusalOf(method: string, path: string, body?: string): Promise<s
   return (await response.json<{ error: { message: string } }>()).error.message;
 }
 
-// A probe may add parameters to `/healthz`.
-describe.each(describeOperations().filter(({ path }) => path !== "/healthz"))("$method $path", (operation) => {
-  const { method, body, resource } = operation;
-  const revert = operation.id === "revertKey" ? "revert=1" : "";
-  const path = `${resource.scope === "root" ? "" : "/v1"}${operation.path.replaceAll(/\{(?!token)\w+\}/g, "7")}?${revert}`;
-  const parameters = Object.keys(queryOf(operation));
-  const json = body?.content["application/json"];
+// A probe may add parameters to `/healthz` and `/readyz`.
+describe.each(describeOperations().filter(({ path }) => !["/healthz", "/readyz"].includes(path)))(
+  "$method $path",
+  (operation) => {
+    const { method, body, resource } = operation;
+    const revert = operation.id === "revertKey" ? "revert=1" : "";
+    const path = `${resource.scope === "root" ? "" : "/v1"}${operation.path.replaceAll(/\{(?!token)\w+\}/g, "7")}?${revert}`;
+    const parameters = Object.keys(queryOf(operation));
+    const json = body?.content["application/json"];
 
-  // Monitors add parameters to `/readyz` too.
-  test.skipIf(operation.path === "/readyz")("refuses an unknown parameter", async () => {
-    const law = fc.property(unknownNames(parameters), async (name) => {
-      const expected = parameters.length === 0 ? "takes no parameters" : `Unknown parameter ${name}`;
-      expect(await refusalOf(method, `${path}&${name}=1`)).toContain(expected);
+    test("refuses an unknown parameter", async () => {
+      const law = fc.property(unknownNames(parameters), async (name) => {
+        const expected = parameters.length === 0 ? "takes no parameters" : `Unknown parameter ${name}`;
+        expect(await refusalOf(method, `${path}&${name}=1`)).toContain(expected);
+      });
+      await fc.assert(law, { numRuns: 8 });
     });
-    await fc.assert(law, { numRuns: 8 });
-  });
 
-  // In Node, a GET can't have a body. Other bodies than JSON are values or lines.
-  if (method === "GET" || (body !== undefined && json === undefined)) return;
-  test("refuses an unknown field of a body", async () => {
-    const law = fc.property(unknownNames(Object.keys(json?.schema["properties"] ?? {})), async (name) => {
-      expect(await refusalOf(method, path, JSON.stringify({ [name]: 1 }))).toContain(name);
+    // In Node, a GET can't have a body. Other bodies than JSON are values or lines.
+    if (method === "GET" || (body !== undefined && json === undefined)) return;
+    test("refuses an unknown field of a body", async () => {
+      const law = fc.property(unknownNames(Object.keys(json?.schema["properties"] ?? {})), async (name) => {
+        expect(await refusalOf(method, path, JSON.stringify({ [name]: 1 }))).toContain(name);
+      });
+      await fc.assert(law, { numRuns: 8 });
     });
-    await fc.assert(law, { numRuns: 8 });
-  });
-});
+  },
+);
 
 test.each(["{}", "null", '""', " "])(
   "the body %j counts as none, because some clients always send one",
