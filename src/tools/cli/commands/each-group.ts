@@ -179,7 +179,7 @@ export async function listGroups({ connection }: Context): Promise<string[]> {
  * Returns the objects and state machines, and what the list may lack. A registry learns of a group only at its next use, so
  * an idle one can be in the bucket alone.
  */
-async function listBoundGroups(
+export async function listBoundGroups(
   { connection }: Context,
   classes: Promise<ObjectClasses>,
 ): Promise<{ others: string[]; gap?: string }> {
